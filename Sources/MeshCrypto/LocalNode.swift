@@ -5,8 +5,8 @@ package struct LocalNode: Sendable {
     package let identity: Identity
     /// Our capabilities; without ``Capabilities/hardwareAES`` if the setting says so.
     package let capabilities: Capabilities
-    /// Random, new at each start.
-    package let incarnation: UInt64
+    /// Random, new in each life.
+    package var incarnation: UInt64
 
     package init(identity: Identity, capabilities: Capabilities, incarnation: UInt64) {
         self.identity = identity

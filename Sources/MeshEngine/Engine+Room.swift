@@ -57,10 +57,18 @@ extension Engine {
         discovery.hurry(now: now)
     }
 
+    /// Whether there is no room yet; then a life begins in which one may be entered.
     private mutating func isFree(_ request: RequestID) -> Bool {
-        if case .none = membership { return true }
-        events.append(.joinFailed(request, .busy))
-        return false
+        guard case .none = membership else {
+            events.append(.joinFailed(request, .busy))
+            return false
+        }
+        if wasInRoom {
+            endpoint.beginLife(incarnation: secrets.word())
+            operations = Operations()
+            wasInRoom = false
+        }
+        return true
     }
 
     private mutating func dialInviter(_ target: DialTarget, now: Instant) {
@@ -404,6 +412,7 @@ extension Engine {
         endpoint.setRoom(nil, now: now)
         discovery.setRoom(nil, now: now)
         contacts.removeAll()
+        wasInRoom = true
         consensus = nil
         observer = RoomObserver(seen: .empty)
         membership = .none

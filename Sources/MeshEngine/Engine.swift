@@ -25,8 +25,8 @@ package import MeshWire
 /// ```
 package struct Engine: ~Copyable {
     package internal(set) var configuration: EngineConfiguration
-    /// This life of the node.
-    package let process: ProcessID
+    /// This life of the node; whoever enters a room after another one does so as a new process.
+    package var process: ProcessID { endpoint.process }
 
     let identity: Identity
     var secrets: any SecretSource
@@ -39,6 +39,8 @@ package struct Engine: ~Copyable {
     var lanes = SessionLanes()
     var contents = ContentLane()
     var operations = Operations()
+    /// Whether this life was in a room: that takes nobody back who left it.
+    var wasInRoom = false
     var upkeep = Upkeep()
     var playback: PlaybackDuties
     /// What the application knows of the room.
@@ -60,11 +62,6 @@ package struct Engine: ~Copyable {
         self.configuration = configuration
         self.identity = identity
         self.generator = generator.stream("engine")
-        process = ProcessID(
-            nodeID: identity.nodeID,
-            incarnation: configuration.incarnation,
-            tag: Hash.processTag(identity.nodeID, incarnation: configuration.incarnation)
-        )
         var endpointStream = generator.stream("endpoint")
         endpoint = Endpoint(
             configuration: configuration.endpoint,

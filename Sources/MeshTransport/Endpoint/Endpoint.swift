@@ -13,12 +13,12 @@ package import MeshWire
 /// §7 and §9 are its specification; `20-transport.md` §3 tells what outlives a silence.
 package struct Endpoint: ~Copyable {
     /// Who this process is, in this life of its node.
-    package let process: ProcessID
+    package private(set) var process: ProcessID
     /// What was counted so far.
     package internal(set) var statistics = EndpointStatistics()
 
     let configuration: EndpointConfiguration
-    let node: LocalNode
+    private(set) var node: LocalNode
     let slab = SecretSlab()
     var secrets: any SecretSource
     var chance: SeededGenerator
@@ -112,6 +112,18 @@ package struct Endpoint: ~Copyable {
         )
         retryBudget = bucket(configuration.retryRate)
         self.secrets = secrets
+    }
+
+    /// Goes on as another process of the same identity, which no peer of before knows.
+    ///
+    /// Every connection was closed before; what says so still leaves.
+    package mutating func beginLife(incarnation: UInt64) {
+        node.incarnation = incarnation
+        process = ProcessID(
+            nodeID: nodeID,
+            incarnation: incarnation,
+            tag: Hash.processTag(nodeID, incarnation: incarnation)
+        )
     }
 
     /// Who this process is.
