@@ -31,7 +31,7 @@ extension HuddleError {
             self.init(
                 .suspended,
                 "too few of the room's members are in reach: \(have), and it takes \(need)",
-                hint: "bring them back, or go on without them for good: 'huddle adopt'"
+                hint: "bring them back; if some never come, or all were down: 'huddle adopt'"
             )
         case .refused(.notPrimary):
             self.init(

@@ -1,4 +1,6 @@
+import Glibc
 import Huddle
+import Synchronization
 
 /// The program `huddle`: finds the command, runs it, and turns failures into words and exit codes.
 @main
@@ -11,7 +13,17 @@ struct Main {
         if words.first != "sim" { Signals.hold() }
         Hardening.apply()
         let code = await run(words)
-        exitProcess(code)
+        exitProcess(code == ExitCode.success ? written() : code)
+    }
+
+    /// The exit code of a command that did its work: what nobody could read was not done.
+    private static func written() -> Int32 {
+        let isFlushed = fflush(nil) == 0
+        let failure = isFlushed ? Terminal.refusal.load(ordering: .relaxed) : errno
+        guard failure != 0 else { return ExitCode.success }
+        if failure == EPIPE { return Signals.exitCode(SIGPIPE) }
+        Terminal.log("huddle: the output could not be written: \(systemMessage(failure))")
+        return ExitCode.failure
     }
 
     /// Runs the command that `words` name and answers with the exit code.

@@ -59,7 +59,7 @@ enum SimCommand {
             if let seed = options.replay { return replay(seed, options) }
             return options.showsFigures ? SimFigures.run(options) : sweep(options)
         } catch {
-            FileHandle.standardError.write(Data("huddle sim: \(error)\n\n\(usage)\n".utf8))
+            Terminal.log("huddle sim: \(error)\n        see 'huddle sim --help'")
             return 2
         }
     }
@@ -215,7 +215,12 @@ struct SimOptions: Sendable {
     init(_ arguments: [String]) throws(UsageError) {
         var words = arguments[...]
         var hasTask = false
-        while let word = words.popFirst() {
+        while var word = words.popFirst() {
+            // `--seeds=1..5` as with the other commands.
+            if word.hasPrefix("--"), let equals = word.firstIndex(of: "=") {
+                words.insert(String(word[word.index(after: equals)...]), at: words.startIndex)
+                word = String(word[..<equals])
+            }
             func value() throws(UsageError) -> String {
                 guard let value = words.popFirst() else {
                     throw UsageError(description: "\(word) needs a value")
@@ -320,7 +325,8 @@ struct SimOptions: Sendable {
     ) throws(UsageError) -> UInt64 {
         guard let number = UInt64(text), range.contains(number) else {
             throw UsageError(
-                description: "\(word): `\(text)` is no number from \(range.lowerBound) on"
+                description:
+                    "\(word): `\(text)` is no number from \(range.lowerBound) to \(range.upperBound)"
             )
         }
         return number

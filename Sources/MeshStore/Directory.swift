@@ -20,12 +20,19 @@ struct Directory: ~Copyable {
     /// Opens the directory at `path`; it and its parents are made (0700) where they are missing.
     init(making path: String) throws(FileError) {
         var prefix = path.hasPrefix("/") ? "/" : ""
+        var first: (path: String, result: Int32)?
         for component in path.split(separator: "/") {
             prefix += component
             let result = FileCalls.makeDirectory(FileCalls.workingDirectory, prefix)
-            // A parent that is there, or on a file system one may not write, shows below.
-            if result < 0, prefix == path, -result != FileError.Code.exists {
-                try checked("mkdir", path, result)
+            // A parent may be there and be refused all the same, so what counts is the last one. That its
+            // parent is missing has the cause that was told first.
+            if result < 0, -result != FileError.Code.exists {
+                let cause = first ?? (prefix, result)
+                first = cause
+                if prefix == path {
+                    if -result != FileError.Code.noEntry { try checked("mkdir", path, result) }
+                    try checked("mkdir", cause.path, cause.result)
+                }
             }
             prefix += "/"
         }

@@ -63,7 +63,7 @@ extension InstanceLockError: CustomStringConvertible {
         switch self {
         case .held(let process, _) where process > 0:
             "process \(process) already runs a node with this identity: stop it ('huddle down'), "
-                + "or give this one a key file of its own"
+                + "or give this one a HOME of its own"
         case .held(_, let path):
             "another process already runs a node with this identity (it holds '\(path)')"
         case .system(let error):

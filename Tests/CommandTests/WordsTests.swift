@@ -57,7 +57,7 @@ struct WordsTests {
         #expect(try home.run("values", "set", "size", "-3.5").code == 0)
         let present = try home.run("values", "set", "size", "2", "--if-absent")
         #expect(present.code == 1)
-        #expect(present.errors.contains("is not the expected one"), "\(present.errors)")
+        #expect(present.errors.contains("there is a value already"), "\(present.errors)")
         let deleted = try home.run("values", "delete", "colour")
         #expect(deleted.code == 1)
         #expect(deleted.output.isEmpty)
@@ -160,7 +160,7 @@ struct WordsTests {
             let room = try ben.run("status", "--json").json["room"] as? [String: Any]
             return room?["name"] as? String
         }
-        // One that holds a value, one with an open invitation, one that was asked for, one resumed.
+        // One that holds a value, one with an open invitation, one that others know, one that was asked for.
         try up(ben, "--name", "ben")
         #expect(try ben.run("values", "set", "colour", "red").code == 0)
         #expect(try join().code == 1)
@@ -171,7 +171,12 @@ struct WordsTests {
         #expect(try room() == "ben's room")
         #expect(try ben.run("down").code == 0)
         try up(ben)
-        #expect(try join().code == 1, "a room that was resumed is not new")
+        #expect(try join().code == 0, "resumed, and nobody else was ever in it")
+        #expect(try room() == "hall")
+        #expect(try ben.run("down").code == 0)
+        try up(ben)
+        #expect(try room() == "hall")
+        #expect(try join().code == 1, "a room with others in it")
         #expect(try ben.run("leave").code == 0)
         #expect(try ben.run("down").code == 0)
         try up(ben, "--room", "own")

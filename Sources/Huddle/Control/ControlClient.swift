@@ -93,7 +93,8 @@ package final class ControlClient {
         throw ControlFailure(
             "timeOut",
             "the node did not answer '\(op)' within \(timeout.components.seconds) s",
-            hint: "'huddle status' shows whether it has lost its peers",
+            hint: "process \(process) is busy, or stopped: 'kill -CONT \(process)' wakes it, "
+                + "'kill \(process)' ends it",
             exit: 4
         )
     }

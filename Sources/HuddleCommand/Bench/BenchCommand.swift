@@ -21,7 +21,9 @@ enum BenchCommand {
         where isOfLanes && invocation.has(option)
             && !(verb == "playback" && ["--trials", "--keep"].contains(option))
         {
-            throw .usage("\(option) is of failover, not of \(verb)", command: "bench")
+            let owners =
+                ["--trials", "--keep"].contains(option) ? "failover and playback" : "failover"
+            throw .usage("\(option) is of \(owners), not of \(verb)", command: "bench")
         }
         let isTimed = ["bulk", "messages", "fast", "fanout", "tcp", "soak", "playback"].contains(
             verb

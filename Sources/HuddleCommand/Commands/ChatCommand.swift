@@ -11,7 +11,8 @@ enum ChatCommand {
         }
         let answer = try invocation.ask("chat.send", [.text("text", text)], within: .seconds(45))
         invocation.show(answer, Style.dim(receipt(answer)))
-        return ExitCode.success
+        let isHeard = answer["delivered"]?.elements?.isEmpty == false
+        return isHeard ? ExitCode.success : ExitCode.unreachable
     }
 
     /// Who got a message, in words.

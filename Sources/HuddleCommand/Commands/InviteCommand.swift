@@ -34,8 +34,10 @@ enum InviteCommand {
             Terminal.print()
             Terminal.print("    huddle join \(Style.bold(code))")
             Terminal.print()
-            Terminal.print("It admits one guest. The same as a link:")
-            Terminal.print(link)
+            Terminal.print("It admits one guest. The same with a link:")
+            Terminal.print()
+            // A shell takes '&' and '?' for its own.
+            Terminal.print("    huddle join '\(link)'")
             if Terminal.hasColor, let code = QRCode(encoding: link) {
                 Terminal.print()
                 Terminal.print(code.halfBlocks)

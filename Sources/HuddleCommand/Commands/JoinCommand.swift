@@ -11,7 +11,11 @@ enum JoinCommand {
         do {
             _ = try Invitation(target)
         } catch {
-            throw Failure(ControlFailure(error))
+            var failure = Failure(ControlFailure(error))
+            if target.hasPrefix("huddle:"), !target.contains("&") {
+                failure.hint = "a shell ends a link at '&': put it between quotation marks"
+            }
+            throw failure
         }
         var members: [JSON.Member] = [.text("target", target)]
         if let near = invocation.value("--at") { members.append(.text("at", near)) }

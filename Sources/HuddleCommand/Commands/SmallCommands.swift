@@ -50,7 +50,11 @@ enum DownCommand {
             }
         }
         let brings = answer["resumes"]?.text == nil ? "it" : "it and its room"
-        invocation.show(answer, "the node is down; 'huddle up' brings \(brings) back")
+        var text = "the node is down; 'huddle up' brings \(brings) back"
+        if answer["losesValues"]?.flag == true {
+            text += "\n  but not the room's values: nobody else was there to keep them"
+        }
+        invocation.show(answer, text)
         return ExitCode.success
     }
 }

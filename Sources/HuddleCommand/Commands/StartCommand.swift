@@ -5,6 +5,9 @@ import Huddle
 enum StartCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        guard !invocation.operands[0].isEmpty else {
+            throw .usage("an activity has a name, such as org.example.draw", command: "start")
+        }
         var members = [JSON.Member.text("activity", invocation.operands[0])]
         if let title = invocation.value("--title") { members.append(.text("title", title)) }
         members.append(JSON.Member("payload", try payload(invocation)))

@@ -28,6 +28,10 @@ enum StatusCommand {
             return (lines + faults(status)).joined(separator: "\n")
         }
         let phase = room.shown("phase")
+        guard phase != "left" else {
+            lines.append("\(label("room"))in none: \(Style.yellow(room.shown("reason")))")
+            return (lines + faults(status)).joined(separator: "\n")
+        }
         guard phase != "connecting" else {
             let name = room["name"]?.text ?? ""
             let sought =
@@ -35,23 +39,30 @@ enum StatusCommand {
             lines.append("\(label("room"))in none yet: looking for \(sought)")
             return (lines + faults(status)).joined(separator: "\n")
         }
-        let members = room["members"]?.elements ?? []
+        let all = room["members"]?.elements ?? []
+        let members = all.filter { $0["isPresent"]?.flag == true }
+        let away = all.filter { $0["isPresent"]?.flag != true }
         var head = "\(label("room"))\(Style.bold(room.shown("name")))  "
         head += "\(members.count) \(members.count == 1 ? "member" : "members")  "
-        head += "view \(room.shown("epoch"))"
+        head += "view \(room["epoch"]?.text ?? "none")"
         if let isPrimary = room["isPrimary"]?.flag {
             head += "  "
-            head += isPrimary ? Style.dim("primary") : Style.yellow("not the primary side")
+            head +=
+                isPrimary
+                ? Style.dim("primary")
+                : Style.yellow("not the primary side") + "; if nobody is missing: 'huddle adopt'"
         }
         if let have = room["suspended"]?["have"]?.whole,
             let need = room["suspended"]?["need"]?.whole
         {
             head += "  " + Style.yellow("suspended: \(have) in reach, it takes \(need)")
         } else if room["epoch"]?.text == nil {
-            head += "  " + Style.yellow("suspended: none of the others is in reach")
+            head += "  " + Style.yellow("suspended: nobody in reach knows what it had decided")
+            head += "; if all were down at once: 'huddle adopt'"
         }
         lines.append(head)
         for member in members { lines.append("        " + line(member)) }
+        lines += absences(away)
         for session in status["sessions"]?.elements ?? [] {
             let participants = session["participants"]?.elements ?? []
             // The node's own sessions bear its name in front.
@@ -75,6 +86,16 @@ enum StatusCommand {
             )
         }
         return (lines + faults(status)).joined(separator: "\n")
+    }
+
+    /// Who is away: each in a line of its own, or all in one if they are many.
+    private static func absences(_ away: [JSON]) -> [String] {
+        guard away.count > 4 else { return away.map { "        " + line($0) } }
+        let counts = Dictionary(grouping: away) { $0.shown("name") }.mapValues(\.count)
+        let names = counts.sorted { $0.key < $1.key }.map { name, count in
+            count == 1 ? name : "\(name) (\(count))"
+        }
+        return ["        \(Style.dim("○")) \(away.count) away: \(names.joined(separator: ", "))"]
     }
 
     private static func line(_ member: JSON) -> String {

@@ -96,7 +96,8 @@ enum UpCommand {
             server = try ControlServer(node: node, path: path) { ending.end(ExitCode.success) }
             try await server.start()
             greeting = try await enterRoom(invocation, node)
-            if greeting.isNew, !invocation.has("--room"), let room = greeting.room {
+            let isUnused = await node.wasAlwaysAlone
+            if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
                 await server.noteUnused(room: room)
             }
         } catch {
@@ -123,6 +124,11 @@ enum UpCommand {
         return code
     }
 
+    /// What a room is called that nobody asked for.
+    private static func roomName(of node: Node) -> String {
+        "\(node.configuration.displayName)'s room"
+    }
+
     /// Makes, resumes or waits for a room, as the options say.
     private static func enterRoom(
         _ invocation: Invocation,
@@ -141,8 +147,8 @@ enum UpCommand {
                     \.name
                 )
             } else {
-                let name = "\(node.configuration.displayName)'s room"
-                greeting.room = try await node.createRoom(named: name, policy: policy).name
+                greeting.room =
+                    try await node.createRoom(named: roomName(of: node), policy: policy).name
                 greeting.isNew = true
             }
         } catch {

@@ -28,7 +28,15 @@ enum ValuesCommand {
         members += try expectation(invocation, verb: verb)
         if invocation.has("--local") { members.append(JSON.Member("local", true)) }
         guard verb != "watch" else { return try watch(invocation, members) }
-        let answer = try invocation.ask("values.\(verb)", members)
+        let answer: JSON
+        do {
+            answer = try invocation.ask("values.\(verb)", members)
+        } catch {
+            guard invocation.has("--if-absent"), error.code == "conflict" else { throw error }
+            var failure = error
+            failure.message = "there is a value already"
+            throw failure
+        }
         guard !invocation.wantsJSON else {
             Terminal.print(answer.report.description)
             return ExitCode.success

@@ -8,7 +8,7 @@ extension ControlServer {
     func perform(_ request: ControlRequest) async throws(ControlFailure) -> [JSON.Member] {
         switch request.op {
         case "status": await status()
-        case "peers": await peers()
+        case "peers": try await peers()
         case "down": await down()
         case "subscribe": try await subscribe(request)
         case "room.create": try await createRoom(request)
@@ -51,11 +51,22 @@ extension ControlServer {
     private func down() async -> [JSON.Member] {
         // The room that the next 'up' goes back to, which need not be one that this node is in.
         let room = await node.roomToResume()
+        let isLost = await holdsValuesAlone()
         onDown()
         return [
             JSON.Member("pid", .count(getpid())),
             JSON.Member("resumes", room.map(JSON.string) ?? .null),
+            JSON.Member("losesValues", .bool(isLost)),
         ]
+    }
+
+    /// Whether the room has values, and nobody else who is there to keep them.
+    private func holdsValuesAlone() async -> Bool {
+        guard let room = await node.room,
+            await !room.members.contains(where: { !$0.isLocal && $0.isPresent })
+        else { return false }
+        for session in await room.sessions where await !session.values.all.isEmpty { return true }
+        return false
     }
 
     private func verify(_ request: ControlRequest) async throws(ControlFailure) -> [JSON.Member] {

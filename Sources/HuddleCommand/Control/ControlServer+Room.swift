@@ -42,7 +42,7 @@ extension ControlServer {
                 throw error
             }
             var names: [JSON] = []
-            for member in await room.members where !member.isLocal {
+            for member in await room.members where !member.isLocal && member.isPresent {
                 names.append(.string(shown(member.name, member.node)))
             }
             return [

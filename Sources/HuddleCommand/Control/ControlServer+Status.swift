@@ -48,6 +48,9 @@ extension ControlServer {
             case .left: "left"
             }
         guard let room = await node.room else {
+            if case .left(let exit) = status.phase, let reason = Self.words(exit) {
+                return ["phase": .string(phase), "reason": .string(reason)]
+            }
             guard status.phase == .connecting else { return .null }
             return ["phase": .string(phase), "name": .string(await node.nameOfRoom)]
         }
@@ -81,6 +84,17 @@ extension ControlServer {
         ])
     }
 
+    /// Why the room is left, if it was not this node's wish.
+    private static func words(_ exit: RoomExit) -> String? {
+        switch exit {
+        case .leaving: nil
+        case .removed: "the room removed this node"
+        case .full: "the room is full"
+        case .duplicateIdentity:
+            "another machine uses this node's identity: its key file was copied"
+        }
+    }
+
     func sessions() async -> [JSON] {
         guard let room = await node.room else { return [] }
         var list: [JSON] = []
@@ -110,7 +124,8 @@ extension ControlServer {
         return list
     }
 
-    func peers() async -> [JSON.Member] {
+    func peers() async throws(ControlFailure) -> [JSON.Member] {
+        _ = try await requireRoom()
         let status = await node.status
         let now = SystemClock.now()
         let members = await node.members
@@ -122,8 +137,13 @@ extension ControlServer {
             let via = helper.map { helper in
                 shown(members.first { $0.node == helper }?.name ?? "", helper)
             }
-            let state = via != nil ? "relayed" : link == nil ? "unreachable" : "connected"
-            let silence: JSON? = link?.lastHeard.map { .milliseconds(now - $0) }
+            let silence = link?.lastHeard.map { now - $0 }
+            // A node that lives is heard several times a second.
+            let isSilent = silence.map { $0 > .seconds(3) } ?? false
+            let state =
+                via != nil
+                ? "relayed"
+                : link == nil ? "unreachable" : isSilent ? "silent" : "connected"
             let record: JSON = .record([
                 "name": .string(shown(member.name, member.node)),
                 "fingerprint": .string(member.node.fingerprint),
@@ -132,7 +152,7 @@ extension ControlServer {
                 "state": .string(state),
                 "via": via.map { .string($0) } ?? .null,
                 "address": address,
-                "silentMilliseconds": silence,
+                "silentMilliseconds": silence.map(JSON.milliseconds),
             ])
             return record.merging(figures(link))
         }

@@ -1,3 +1,4 @@
+import Glibc
 import Synchronization
 
 /// The moment at which a running node should end, and with which exit code; the first word counts.
@@ -20,11 +21,13 @@ final class Ending: Sendable {
         continuation?.resume(returning: code)
     }
 
-    /// Ends with 130 or 143 when a signal asks for it.
+    /// Ends with 130 or 143 when a signal asks for it; a node and a film outlive whoever read of them.
     func followSignals() {
         onThread { [self] in
             while true {
-                guard let number = Signals.take(within: .seconds(3600)) else { continue }
+                guard let number = Signals.take(within: .seconds(3600)), number != SIGPIPE else {
+                    continue
+                }
                 return end(Signals.exitCode(number))
             }
         }

@@ -39,6 +39,11 @@ enum Signals {
         }
     }
 
+    /// Has the process be told of a signal that was ignored.
+    static func note(_ number: Int32) {
+        writeAll([UInt8(truncatingIfNeeded: number)], to: entrance.load(ordering: .relaxed))
+    }
+
     /// Lets the signals interrupt the process again, for commands that have nothing to clean up.
     static func release() {
         for number in [SIGINT, SIGTERM, SIGHUP] { signal(number, SIG_DFL) }

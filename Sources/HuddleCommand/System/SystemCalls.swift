@@ -4,16 +4,20 @@ import Glibc
 // and `Signals`, that holds `unsafe`.
 
 /// Writes all of `bytes`; what a closed reader misses is lost.
-func writeAll(_ bytes: some Collection<UInt8>, to descriptor: Int32) {
+///
+/// - Returns: 0, or the `errno` that kept the rest from being written.
+@discardableResult
+func writeAll(_ bytes: some Collection<UInt8>, to descriptor: Int32) -> Int32 {
     var rest = Array(bytes)[...]
     while !rest.isEmpty {
         let count = unsafe rest.withUnsafeBytes {
             unsafe write(descriptor, $0.baseAddress, $0.count)
         }
         if count < 0, errno == EINTR { continue }
-        guard count > 0 else { return }
+        guard count > 0 else { return errno }
         rest = rest.dropFirst(count)
     }
+    return 0
 }
 
 /// Opens `/dev/null` for each of the three streams that is closed: else the next file or socket would be one of them.

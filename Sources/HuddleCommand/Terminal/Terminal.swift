@@ -14,14 +14,18 @@ enum Terminal {
     static let isInteractive = isatty(0) == 1
 
     /// Writes a line to stdout at once.
-    static func print(_ line: String = "") {
-        writeAll((line + "\n").utf8, to: 1)
-    }
+    static func print(_ line: String = "") { show(line + "\n") }
 
     /// Writes text without a newline to stdout at once.
     static func show(_ text: String) {
-        writeAll(text.utf8, to: 1)
+        let failure = writeAll(text.utf8, to: 1)
+        guard failure != 0, refusal.exchange(failure, ordering: .relaxed) == 0 else { return }
+        // Whoever read it is gone: a command that would go on for ever ends.
+        if failure == EPIPE { Signals.note(SIGPIPE) }
     }
+
+    /// The `errno` with which stdout refused something; 0 if it took all.
+    static let refusal = Atomic<Int32>(0)
 
     /// Whether stderr is a node's log, read by nobody now and by somebody later.
     private static let isLogFile = Atomic(false)
