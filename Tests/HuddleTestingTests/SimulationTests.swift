@@ -171,7 +171,9 @@ struct SimulationTests {
         let simulation = Simulation(seed: 1)
         #expect(simulation.elapsed == .zero)
         let clock = simulation.clock
-        let woken = Task { try await clock.sleep(for: .seconds(3600)) }
+        // This task is the pool's and may begin when the day is over; an hour from then would never come.
+        let alarm = clock.now.advanced(by: .seconds(3600))
+        let woken = Task { try await clock.sleep(until: alarm) }
         await simulation.advance(by: .seconds(86400))
         try await woken.value
         #expect(simulation.elapsed == .seconds(86400))
