@@ -34,12 +34,8 @@ package struct DataHeader: Hashable, Sendable {
 
     /// Appends the header with counter zero; the key sets the counter when it seals.
     package static func append(receiverIndex: UInt32, to buffer: inout [UInt8]) {
-        let index = receiverIndex
-        buffer.append(MessageType.data.rawValue)
-        for _ in 0..<3 { buffer.append(0) }
-        for shift in stride(from: 0, to: 32, by: 8) {
-            buffer.append(UInt8(truncatingIfNeeded: index >> UInt32(shift)))
-        }
-        for _ in 0..<8 { buffer.append(0) }
+        buffer.append(
+            littleEndian: UInt128(receiverIndex) << 32 | UInt128(MessageType.data.rawValue)
+        )
     }
 }

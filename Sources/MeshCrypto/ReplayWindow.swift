@@ -13,7 +13,8 @@ package struct ReplayWindow: Sendable {
 
     package init() {}
 
-    /// Whether `counter` would be fresh.
+    /// Whether `counter` would be fresh; inlined, since a call copies the ring.
+    @inline(__always)
     package func isFresh(_ counter: UInt64) -> Bool {
         guard let highest, counter <= highest else { return true }
         guard highest - counter < Self.effective else { return false }

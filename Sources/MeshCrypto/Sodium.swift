@@ -493,7 +493,7 @@ struct PacketCipher: ~Copyable {
     func seal(from offset: Int, counter: UInt64, in buffer: inout [UInt8]) {
         let body = buffer.count - offset - DataHeader.byteCount
         precondition(offset >= 0 && body >= 0, "a datagram starts with its header")
-        for _ in 0..<Sodium.tagBytes { buffer.append(0) }
+        buffer.append(littleEndian: UInt128.zero)  // room for the tag
         unsafe buffer.withUnsafeMutableBytes { raw in
             guard let base = raw.baseAddress else { return }
             let header = unsafe (base + offset).assumingMemoryBound(to: UInt8.self)
@@ -538,7 +538,7 @@ struct PacketCipher: ~Copyable {
         let body = datagram.byteCount - DataHeader.byteCount - Sodium.tagBytes
         guard body >= 0 else { return false }
         // One byte at least, so that the buffer has a start.
-        while scratch.count < max(body, 1) { scratch.append(0) }
+        if scratch.count < max(body, 1) { scratch = [UInt8](repeating: 0, count: max(body, 1)) }
         return unsafe scratch.withUnsafeMutableBytes { raw in
             guard let base = raw.baseAddress else { return false }
             let room = unsafe base.assumingMemoryBound(to: UInt8.self)

@@ -45,16 +45,20 @@ package struct ByteReader: ~Escapable {
     @_lifetime(self: copy self)
     package mutating func readVariable() throws(WireError) -> UInt64 {
         let start = offset
-        let first: UInt8 = try read()
-        var value = UInt64(first & 0x3f)
-        let size = 1 << Int(first >> 6)
-        for _ in 1..<max(size, 1) {
-            let next: UInt8 = try read()
-            value = value << 8 | UInt64(next)
-        }
-        guard VariableInteger.byteCount(value) == size else {
-            throw .overlongInteger(at: start)
-        }
+        guard let first: UInt8 = bytes.integer(at: start) else { throw .truncated(at: start) }
+        let (word, least): (UInt64?, UInt64) =
+            switch first >> 6 {
+            case 0: (UInt64(first), 0)
+            case 1: (bytes.integer(at: start, UInt16.self).map { UInt64($0.byteSwapped) }, 1 << 6)
+            case 2: (bytes.integer(at: start, UInt32.self).map { UInt64($0.byteSwapped) }, 1 << 14)
+            default: (bytes.integer(at: start, UInt64.self)?.byteSwapped, 1 << 30)
+            }
+        guard let word else { throw .truncated(at: bytes.byteCount) }
+        let size = 1 &<< Int(first >> 6)
+        // Without the two bits that tell the size.
+        let value = word & (UInt64.max &>> (66 - 8 * size))
+        guard value >= least else { throw .overlongInteger(at: start) }
+        advance(size)
         return value
     }
 

@@ -26,12 +26,7 @@ package struct ByteWriter: Sendable {
 
     /// Appends a varint in its shortest form (RFC 9000 §16); `value` must be below 2^62.
     package mutating func writeVariable(_ value: UInt64) {
-        let size = VariableInteger.byteCount(value)
-        // The first two bits are the binary logarithm of the size.
-        let prefixed = value | UInt64(size.trailingZeroBitCount) << UInt64(8 * size - 2)
-        for index in (0..<size).reversed() {
-            bytes.append(UInt8(truncatingIfNeeded: prefixed >> UInt64(8 * index)))
-        }
+        bytes.append(variable: value)
     }
 
     /// Appends a count as a varint.

@@ -2,21 +2,12 @@ extension Array<UInt8> {
     /// Appends a varint in its shortest form (RFC 9000 §16); `value` must be below 2^62.
     package mutating func append(variable value: UInt64) {
         switch VariableInteger.byteCount(value) {
-        case 1:
-            append(UInt8(truncatingIfNeeded: value))
+        case 1: append(UInt8(value))
         case 2:
-            append(UInt8(truncatingIfNeeded: value >> 8 | 0x40))
+            append(UInt8(value >> 8 | 0x40))
             append(UInt8(truncatingIfNeeded: value))
-        case 4:
-            append(bigEndian: value | 0x8000_0000, count: 4)
-        default:
-            append(bigEndian: value | 0xc000_0000_0000_0000, count: 8)
-        }
-    }
-
-    private mutating func append(bigEndian value: UInt64, count: Int) {
-        for index in (0..<count).reversed() {
-            append(UInt8(truncatingIfNeeded: value >> UInt64(8 * index)))
+        case 4: append(littleEndian: (UInt32(value) | 0x8000_0000).byteSwapped)
+        default: append(littleEndian: (value | 0xc000_0000_0000_0000).byteSwapped)
         }
     }
 

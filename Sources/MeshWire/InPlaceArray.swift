@@ -20,6 +20,16 @@ package struct InPlaceArray<Element: Sendable>: Sendable {
         }
     }
 
+    /// The same for a change, as long as that lasts.
+    @inlinable
+    @inline(__always)
+    mutating func mutableAddress(of index: Int) -> UnsafeMutablePointer<Element> {
+        precondition(index >= 0 && index < elements.count, "no such element")
+        return unsafe elements.withUnsafeMutableBufferPointer {
+            unsafe $0.baseAddress.unsafelyUnwrapped + index
+        }
+    }
+
     @inlinable
     package subscript(index: Int) -> Element {
         // Safe: the index is checked, and the array's memory stays where it is as long as `self` is
@@ -27,12 +37,7 @@ package struct InPlaceArray<Element: Sendable>: Sendable {
         @inline(__always)
         unsafeAddress { unsafe address(of: index) }
         @inline(__always)
-        unsafeMutableAddress {
-            precondition(index >= 0 && index < elements.count, "no such element")
-            return unsafe elements.withUnsafeMutableBufferPointer {
-                unsafe $0.baseAddress.unsafelyUnwrapped + index
-            }
-        }
+        unsafeMutableAddress { unsafe mutableAddress(of: index) }
     }
 }
 

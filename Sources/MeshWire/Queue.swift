@@ -8,10 +8,13 @@ package struct Queue<Element: Sendable>: Sendable {
     @usableFromInline
     struct Slot: Sendable {
         @usableFromInline var element: Element?
-        @usableFromInline var byteCount = 0
+        @usableFromInline var byteCount: Int
 
-        @usableFromInline
-        init() {}
+        @inlinable
+        init(_ element: consuming Element? = nil, byteCount: Int = 0) {
+            self.element = element
+            self.byteCount = byteCount
+        }
     }
 
     /// A ring of a power of two.
@@ -19,6 +22,8 @@ package struct Queue<Element: Sendable>: Sendable {
     /// The slot behind the last element is always free, and is looked at for every element that is not there:
     /// so a reading has one place to go to, whatever the index, and copies nothing.
     @usableFromInline var ring = InPlaceArray([Slot()])
+    /// Where a change to an element that is not there goes.
+    @usableFromInline var nowhere: InPlaceArray<Slot> = []
     @usableFromInline var head = 0
     @usableFromInline var length = 0
     @usableFromInline var bytes = 0
@@ -71,18 +76,22 @@ package struct Queue<Element: Sendable>: Sendable {
             unsafe UnsafeRawPointer(ring.address(of: slot(index)))
                 .assumingMemoryBound(to: Element?.self)
         }
-        _modify {
-            yield &ring[slot(index)].element
-            if index < 0 || index >= count { ring[slot(index)].element = nil }
+        // The same. A coroutine that lent the element would take its frame from the heap each time.
+        @inline(__always)
+        unsafeMutableAddress {
+            let isThere = index >= 0 && index < count
+            if !isThere { nowhere = [Slot()] }
+            let slot =
+                unsafe isThere
+                ? ring.mutableAddress(of: slot(index)) : nowhere.mutableAddress(of: 0)
+            return unsafe UnsafeMutableRawPointer(slot).assumingMemoryBound(to: Element?.self)
         }
     }
 
     /// Appends an element, whatever the limits say.
     @inlinable
-    package mutating func append(_ element: Element, byteCount: Int = 0) {
-        let free = slot(count)
-        ring[free].element = element
-        ring[free].byteCount = byteCount
+    package mutating func append(_ element: consuming Element, byteCount: Int = 0) {
+        ring[slot(count)] = Slot(element, byteCount: byteCount)
         length += 1
         bytes += byteCount
         if count == ring.count { grow() }

@@ -45,16 +45,6 @@ struct RedundancyTests {
         #expect(redundancy.spacing(roundTrip: .milliseconds(roundTrip)) == .milliseconds(spacing))
     }
 
-    @Test("where losses come in gaps, the copies stand further apart, 8 ms at most")
-    func gaps() {
-        var redundancy = Self.losing(5)
-        for _ in 0..<40 { redundancy.note(gap: .milliseconds(6)) }
-        let spacing = redundancy.spacing(roundTrip: .milliseconds(20))
-        #expect(spacing > .milliseconds(5) && spacing <= .milliseconds(6))
-        for _ in 0..<40 { redundancy.note(gap: .milliseconds(50)) }
-        #expect(redundancy.spacing(roundTrip: .milliseconds(20)) == .milliseconds(8))
-    }
-
     @Test("a message rides at 2 ms, then twice after 9/8 of a round trip, three times in all")
     func schedule() throws {
         var redundancy = Self.losing(5)

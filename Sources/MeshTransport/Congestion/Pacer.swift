@@ -6,7 +6,8 @@ struct Pacer: Hashable, Sendable {
     static let tick: Duration = .milliseconds(1)
 
     private var tokens: Double
-    private var filled: Instant
+    /// Until when time has passed for it.
+    private(set) var filled: Instant
 
     init(packetBytes: Int, now: Instant) {
         tokens = Double(packetBytes * Drift.initialPackets / 2)

@@ -5,14 +5,6 @@ struct ByteRanges: Hashable, Sendable {
     var isEmpty: Bool { ranges.isEmpty }
     var first: Range<Int>? { ranges.first }
 
-    /// Whether every offset of `range` is in the set.
-    func covers(_ range: Range<Int>) -> Bool {
-        guard !range.isEmpty else { return true }
-        let index = partition(range.lowerBound)
-        return index < ranges.count && ranges[index].lowerBound <= range.lowerBound
-            && ranges[index].upperBound >= range.upperBound
-    }
-
     mutating func insert(_ range: Range<Int>) {
         guard !range.isEmpty else { return }
         // In order is the common case: extend the last range.

@@ -4,16 +4,16 @@ import MeshWire
 ///
 /// Each class holds the numbers of its channels that have something to send, in turn.
 struct ClassScheduler: Sendable {
-    private var ready: [Queue<ChannelNumber>] = Array(repeating: Queue(), count: 6)
+    private var ready = InPlaceArray(Array(repeating: Queue<ChannelNumber>(), count: 6))
     /// Bytes each class may send before its betters.
-    private var credit = [Double](repeating: 0, count: 6)
+    private var credit = InlineArray<6, Double>(repeating: 0)
     var packetBytes: Double
 
     init(packetBytes: Int) { self.packetBytes = Double(packetBytes) }
 
     var isEmpty: Bool {
         // A key path would be looked up each time.
-        for queue in ready where !queue.isEmpty { return false }
+        for index in ready.indices where !ready[index].isEmpty { return false }
         return true
     }
     func isEmpty(_ trafficClass: TrafficClass) -> Bool { ready[Int(trafficClass.rawValue)].isEmpty }

@@ -76,9 +76,8 @@ extension Connection {
             spaces[space].inFlightCount -= 1
         }
         path.arrived(packet.byteCount, sent: packet.time)
-        spaces[space].sent[place]?.frames = []
         spaces[space].sent[place]?.state = .acknowledged
-        for frame in packet.frames { acknowledged(frame, space) }
+        for frame in packet.frames { acknowledged(spaces[space].frames[frame], space) }
     }
 
     /// A packet declared lost came after all: wait longer next time (RFC 8985 §6.2).
@@ -194,15 +193,8 @@ extension Connection {
 
     private mutating func acknowledged(_ range: Range<Int>, of sequence: UInt64, _ index: Int) {
         guard let place = outgoing[index].place(of: sequence),
-            outgoing[index].sent[place]?.state == .live,
-            let byteCount = outgoing[index].sent[place]?.byteCount
+            outgoing[index].sent[place]?.acknowledge(range) == true
         else { return }
-        if range != 0..<byteCount {
-            outgoing[index].sent[place]?.acknowledged.insert(range)
-            outgoing[index].sent[place]?.lost.remove(range)
-            guard outgoing[index].sent[place]?.acknowledged.covers(0..<byteCount) == true
-            else { return }
-        }
         finish(index, place, .delivered, .delivered)
         prune(index)
     }

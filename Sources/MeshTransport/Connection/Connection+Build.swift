@@ -12,6 +12,11 @@ struct PacketDraft {
     var hasContent = false
     /// Whether anything of the background class is in.
     var isBackground = false
+    /// Whether it is nothing but a probe of the path's size.
+    var isPathProbe = false
+
+    /// A frame of either lane was written.
+    mutating func noteMessage() { (hasMessage, elicits, hasContent) = (true, true, true) }
 }
 
 extension Connection {
@@ -30,6 +35,11 @@ extension Connection {
         // What is sent again into a silence is small: larger ones may be what is swallowed.
         let room = probeCount < 2 ? packetBytes : Self.floorBytes
         var draft = PacketDraft(start: buffer.count, end: buffer.count + room)
+        swap(&draft.frames, &draftFrames)
+        defer {
+            draft.frames.removeAll(keepingCapacity: true)
+            swap(&draft.frames, &draftFrames)
+        }
         guard life == .open else {
             guard isCurrent, writeClose(into: &buffer) else { return false }
             finish(&draft, space, number, into: &buffer, now: now)
@@ -97,12 +107,7 @@ extension Connection {
         }
         let bytes = count + Limits.sealOverheadBytes
         path.left(full: bytes > path.datagramBytes - Self.fragmentMinimum)
-        pacer.refill(
-            rate: congestion.rate(smoothed: roundTrip.smoothed),
-            packetBytes: packetBytes,
-            base: roundTrip.minimum,
-            now: now
-        )
+        refillPacer(now: now)
         pacer.spend(bytes)
         if inFlightBytes == 0 {
             // Nothing was on its way: the time since then is nobody's.
@@ -124,8 +129,22 @@ extension Connection {
                 isApplicationLimited: deliveredBytes < applicationLimitedUntil,
                 tag: congestion.tag,
                 backgroundTag: draft.isBackground ? background.tag : nil,
-                frames: draft.frames
+                firstFrame: spaces[space].frames.end,
+                frameCount: draft.frames.count,
+                isPathProbe: draft.isPathProbe
             )
         )
+        for frame in draft.frames { spaces[space].frames.append(frame) }
+    }
+
+    /// Lets time pass for the pacer; the rate is worked out once for all packets of an instant.
+    mutating func refillPacer(now: Instant) {
+        guard now > pacer.filled else { return }
+        pacer.refill(rate: pacingRate, packetBytes: packetBytes, base: roundTrip.minimum, now: now)
+    }
+
+    /// Bytes a second that may leave.
+    var pacingRate: Double {
+        mutating get { congestion.rate(smoothed: roundTrip.smoothed) }
     }
 }

@@ -24,7 +24,7 @@ extension Connection {
         now: Instant
     ) {
         guard !redundancy.pending.isEmpty else { return }
-        redundancy.refill(rate: congestion.rate(smoothed: roundTrip.smoothed), now: now)
+        redundancy.refill(rate: pacingRate, now: now)
         let early = redundancy.spacing(roundTrip: roundTrip.smoothed) / 2
         while let place = redundancy.next(by: draft.hasContent ? now + early : now) {
             let copy = redundancy.pending[place]
@@ -57,20 +57,19 @@ extension Connection {
         _ draft: inout PacketDraft,
         into buffer: inout [UInt8]
     ) -> Bool {
-        guard let message = outgoing[index].sent[place] else { return false }
-        let header = MessageHeader(
-            channel: copy.channel,
-            sequence: copy.sequence,
-            isUnordered: !message.isOrdered,
-            acknowledgesAtOnce: true
+        let sent = outgoing[index].sent[place]?.write(
+            0..<copy.byteCount,
+            atLeast: copy.byteCount,
+            under: MessageHeader(
+                channel: copy.channel,
+                sequence: copy.sequence,
+                acknowledgesAtOnce: true
+            ),
+            room: draft.end - buffer.count,
+            into: &buffer
         )
-        let size = header.byteCount(length: copy.byteCount) + copy.byteCount
-        guard buffer.count + size <= draft.end else { return false }
-        header.encode(length: copy.byteCount, into: &buffer)
-        message.copy(0..<copy.byteCount, into: &buffer)
-        draft.hasMessage = true
-        draft.elicits = true
-        draft.hasContent = true
+        guard sent != nil else { return false }
+        draft.noteMessage()
         draft.frames.append(.copy(copy.channel, sequence: copy.sequence, 0..<copy.byteCount))
         return true
     }

@@ -17,13 +17,14 @@ extension Connection {
             }
             return
         }
-        let rate = congestion.rate(smoothed: roundTrip.smoothed)
-        pacer.refill(rate: rate, packetBytes: packetBytes, base: roundTrip.minimum, now: now)
+        refillPacer(now: now)
         let isProbe = probesAllowed > 0
         let hasReserve = inFlightBytes < congestion.window + Self.reservePackets * Self.floorBytes
         let hasWindow = inFlightBytes < congestion.window
         // Class control is not paced, and the fast lane may go into debt with the pacer.
-        if isProbe || hasReserve { writeChannels(.control, &draft, into: &buffer, now: now) }
+        if !scheduler.isEmpty(.control), isProbe || hasReserve {
+            writeChannels(.control, &draft, into: &buffer, now: now)
+        }
         if !fast.isEmpty, isProbe || hasReserve, isProbe || pacer.isOpen(debt: 4 * Self.floorBytes)
         {
             writeFast(&draft, into: &buffer, now: now)
@@ -35,7 +36,7 @@ extension Connection {
         if hasWindow, !pacer.isOpen() {
             isFull = true
             isBackgroundFull = true
-            pacingDeadline = pacer.opens(rate: rate, packetBytes: packetBytes, now: now)
+            pacingDeadline = pacer.opens(rate: pacingRate, packetBytes: packetBytes, now: now)
         } else if !hasWindow {
             isFull = true
             isBackgroundFull = true
@@ -86,9 +87,7 @@ extension Connection {
         guard buffer.count + size <= draft.end else { return false }
         header.encode(length: end - start, into: &buffer)
         buffer.append(contentsOf: message.bytes[start..<end])
-        draft.hasMessage = true
-        draft.elicits = true
-        draft.hasContent = true
+        draft.noteMessage()
         if header.isLatest {
             draft.frames.append(
                 .urgent(
@@ -143,12 +142,12 @@ extension Connection {
             let before = buffer.count
             writeMessages(index, &draft, into: &buffer, now: now)
             scheduler.spend(buffer.count - before, trafficClass)
-            outgoing[index].isReady = false
             if canSend(index) {
                 // It did not stop for want of something to send, so the packet is full.
-                markReady(index)
+                scheduler.append(number, trafficClass)
                 return false
             }
+            outgoing[index].isReady = false
             finishClosing(index)
         }
         return true
@@ -187,10 +186,7 @@ extension Connection {
                     continue
                 }
                 guard writeNext(index, byteCount: byteCount, &draft, into: &buffer) else { return }
-                let place = outgoing[index].sent.count - 1
-                if byteCount > 0, outgoing[index].sent[place]?.isWhollySent == true {
-                    noteThin(index, place, now: now)
-                }
+                if byteCount > 0 { noteThin(index, outgoing[index].sent.count - 1, now: now) }
             }
         }
     }
@@ -209,7 +205,7 @@ extension Connection {
         return true
     }
 
-    /// Goes on with the message under way, as far as the limits allow.
+    /// Goes on with the message under way, as far as the limits allow; `false` if some of it is left.
     private mutating func writePartial(
         _ index: Int,
         _ draft: inout PacketDraft,
@@ -227,7 +223,7 @@ extension Connection {
             let sent = write(start..<end, index, place, &draft, into: &buffer)
         else { return false }
         noteSent(sent, index, place)
-        return true
+        return sent.upperBound == byteCount
     }
 
     /// Gives the next message its sequence and writes it, or as much as fits.
@@ -271,30 +267,21 @@ extension Connection {
         _ draft: inout PacketDraft,
         into buffer: inout [UInt8]
     ) -> Range<Int>? {
-        guard let message = outgoing[index].sent[place] else { return nil }
-        let byteCount = message.byteCount
-        var header = MessageHeader(
+        let header = MessageHeader(
             channel: outgoing[index].number,
             sequence: outgoing[index].base + UInt64(place),
-            isUnordered: !message.isOrdered,
-            acknowledgesAtOnce: message.acknowledgesAtOnce || redundancy.isActive
+            acknowledgesAtOnce: redundancy.isActive
         )
-        var range = range
-        let room = draft.end - buffer.count
-        if range != 0..<byteCount || header.byteCount(length: range.count) + range.count > room {
-            header.fragment = MessageHeader.Fragment(total: byteCount, offset: range.lowerBound)
-            let payload = room - header.byteCount(length: range.count)
-            guard payload >= min(range.count, Self.fragmentMinimum) else { return nil }
-            range = range.prefix(max(payload, 0))
-        }
-        header.encode(length: range.count, into: &buffer)
-        message.copy(range, into: &buffer)
-        draft.hasMessage = true
-        draft.elicits = true
-        draft.hasContent = true
-        draft.frames.append(
-            .message(header.channel, sequence: header.sequence, range)
+        let sent = outgoing[index].sent[place]?.write(
+            range,
+            atLeast: Self.fragmentMinimum,
+            under: header,
+            room: draft.end - buffer.count,
+            into: &buffer
         )
-        return range
+        guard let sent else { return nil }
+        draft.noteMessage()
+        draft.frames.append(.message(header.channel, sequence: header.sequence, sent))
+        return sent
     }
 }

@@ -51,7 +51,7 @@ extension Connection {
         spaces[space].inFlightCount -= 1
         landed(packet)
         // The frames stay with the packet, in case it comes after all.
-        for frame in packet.frames { requeue(frame) }
+        for frame in packet.frames { requeue(spaces[space].frames[frame]) }
     }
 
     /// Sends a frame's content again, if anybody still waits for it.
@@ -192,7 +192,8 @@ extension Connection {
                 spaces[space].sent[place]?.wasProbed = true
                 guard !packet.frames.isEmpty else { continue }
                 left -= 1
-                for frame in packet.frames {
+                for number in packet.frames {
+                    let frame = spaces[space].frames[number]
                     if case .fast = frame { continue }
                     requeue(frame)
                 }

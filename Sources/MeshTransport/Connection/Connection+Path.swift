@@ -17,15 +17,17 @@ extension Connection {
         else { return false }
         let bytes = path.probe(
             maximum: min(configuration.datagramBytes, peerDatagramBytes),
-            rate: congestion.rate(smoothed: roundTrip.smoothed),
+            rate: pacingRate,
             now: now
         )
+        path.isResting = bytes == nil
         guard let bytes else { return false }
         buffer.append(Frame.Kind.ping)
         let padding = bytes - Limits.sealOverheadBytes - 1
         buffer.append(contentsOf: repeatElement(Frame.Kind.padding, count: padding))
         draft.hasMessage = true
         draft.elicits = true
+        draft.isPathProbe = true
         draft.frames.append(.pathProbe(bytes: bytes))
         return true
     }
@@ -42,7 +44,8 @@ extension Connection {
 
     /// Once a round: the size that suits the rate.
     mutating func fitPackets() {
-        if path.fit(rate: congestion.rate(smoothed: roundTrip.smoothed)) { resizePackets() }
+        path.isResting = false
+        if path.fit(rate: pacingRate) { resizePackets() }
     }
 
     /// Tells all who reckon in packets how large they are now.

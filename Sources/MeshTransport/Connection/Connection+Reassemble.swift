@@ -56,32 +56,27 @@ extension Connection {
     ) throws(ProtocolViolation) {
         let sequence = header.sequence
         let offset = header.fragment?.offset ?? 0
-        if let slot = incoming[index].slots[sequence] {
-            guard slot.state == .partial else { return }
-            guard slot.message.total == total else { throw .contradiction(header.channel) }
-        } else {
-            guard heldSlots < Self.outstandingMaximum else { throw .fragments(header.channel) }
-            heldSlots += 1
-        }
-        fit(total, index)
-        var slot = IncomingSlot(message: Reassembly(total: total))
-        if let known = incoming[index].slots.removeValue(forKey: sequence) { slot = known }
-        slot.isUnordered = header.isUnordered
-        try charge(slot.message.growth(to: offset + bytes.byteCount), index)
-        guard slot.message.insert(bytes, at: offset) else { throw .fragments(header.channel) }
-        if slot.message.isWhole {
-            slot.state = .whole
-            if slot.isUnordered, sequence != incoming[index].next {
-                if incoming[index].isOpen {
-                    deliver(slot.message.bytes, sequence, index)
-                    slot = .done
-                } else {
-                    incoming[index].early.append(sequence)
-                }
+        let known = incoming[index].slots.count
+        let news = incoming[index]
+            .slots[sequence, default: IncomingSlot(message: Reassembly(total: total))]
+            .take(bytes, at: offset, of: total)
+        heldSlots += incoming[index].slots.count - known
+        guard heldSlots <= Self.outstandingMaximum else { throw .fragments(header.channel) }
+        switch news {
+        case .nothing: return
+        case .contradiction: throw .contradiction(header.channel)
+        case .tooManyPieces: throw .fragments(header.channel)
+        case .grew(let count, let whole):
+            fit(total, index)
+            try charge(count, index)
+            guard let whole else { return }
+            if header.isUnordered, sequence != incoming[index].next {
+                guard incoming[index].isOpen else { return incoming[index].early.append(sequence) }
+                incoming[index].slots[sequence] = .done
+                deliver(whole, sequence, index)
             }
+            try drain(index)
         }
-        incoming[index].slots[sequence] = slot
-        try drain(index)
     }
 
     /// Counts bytes that came against both limits.

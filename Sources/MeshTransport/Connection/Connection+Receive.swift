@@ -31,7 +31,8 @@ extension Connection {
                 let kind: UInt8 = try reader.read()
                 switch kind {
                 case Frame.Kind.padding:
-                    continue
+                    // A probe of the path is little else.
+                    while content.integer(at: reader.offset) == UInt64.zero { reader.advance(8) }
                 case Frame.Kind.message:
                     var header = MessageHeader(channel: 0, sequence: 0)
                     let bytes = try MessageHeader.read(&reader, header: &header)

@@ -75,7 +75,8 @@ extension Connection {
         let token = SendToken(channel: channel, number: nextToken)
         switch options.lane {
         case .reliable: try sendReliable(head, message, index, token, options)
-        case .fast: try sendFast(head + message, index, token, options, now: now)
+        case .fast:
+            try sendFast(head.isEmpty ? message : head + message, index, token, options, now: now)
         }
         nextToken += 1
         return token
@@ -170,8 +171,7 @@ extension Connection {
         _ state: OutgoingMessage.State,
         _ outcome: SendOutcome
     ) {
-        guard let message = outgoing[index].sent[place] else { return }
-        outgoing[index].sent[place]?.end(state)
+        guard let message = outgoing[index].sent[place]?.end(state) else { return }
         outgoing[index].queuedCost -= message.cost
         queuedCost -= message.cost
         let token = SendToken(channel: outgoing[index].number, number: message.token)

@@ -67,6 +67,8 @@ package struct Connection: Sendable {
     var spaces: InPlaceArray<PacketSpace> = []
     /// The space that new data is sealed in.
     var currentSpace: UInt32?
+    /// The memory of the last ``PacketDraft``'s frames, for the next.
+    var draftFrames: [SentFrame] = []
     var roundTrip = RoundTripEstimator()
     var congestion: Drift
     /// The window of the background class, inside the other (§5.5).
@@ -242,7 +244,7 @@ package struct Connection: Sendable {
             guard let packet = old.sent[place], packet.state == .inFlight else { continue }
             landed(packet)
             if packet.isPathProbe { noteVanished(packet, now: now) }
-            for frame in packet.frames { requeue(frame) }
+            for frame in packet.frames { requeue(old.frames[frame]) }
         }
     }
 

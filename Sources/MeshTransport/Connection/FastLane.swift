@@ -24,19 +24,23 @@ struct FastSender: Sendable {
     static let countMaximum = 256
     static let byteMaximum = 1 << 20
 
-    var pending: [PendingFast] = []
+    var pending: InPlaceArray<PendingFast> = []
     private(set) var byteCount = 0
+    /// How many of them have several fragments, and so may be under way.
+    private var cutCount = 0
 
     var isEmpty: Bool { pending.isEmpty }
 
     mutating func append(_ message: PendingFast) {
         byteCount += message.bytes.count
+        if message.fragmentCount > 1 { cutCount += 1 }
         pending.append(message)
     }
 
     mutating func remove(at index: Int) -> PendingFast {
         let message = pending.remove(at: index)
         byteCount -= message.bytes.count
+        if message.fragmentCount > 1 { cutCount -= 1 }
         return message
     }
 
@@ -44,7 +48,7 @@ struct FastSender: Sendable {
     ///
     /// `latest` values wait for their interval unless `latestMayLeave`.
     func next(room: Int, latestMayLeave: Bool) -> Int? {
-        if let index = pending.firstIndex(where: { $0.fragment > 0 }) { return index }
+        if cutCount > 0, let index = pending.firstIndex(where: { $0.fragment > 0 }) { return index }
         func mayLeave(_ message: PendingFast) -> Bool { latestMayLeave || !message.header.isLatest }
         return byteCount + 40 * pending.count <= room
             ? pending.firstIndex(where: mayLeave) : pending.lastIndex(where: mayLeave)
@@ -52,7 +56,7 @@ struct FastSender: Sendable {
 
     mutating func removeAll() {
         pending.removeAll()
-        byteCount = 0
+        (byteCount, cutCount) = (0, 0)
     }
 }
 

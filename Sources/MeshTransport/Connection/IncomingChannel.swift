@@ -12,8 +12,29 @@ struct IncomingSlot: Sendable {
     }
 
     var state = State.partial
-    var isUnordered = false
     var message: Reassembly
+
+    /// What came of a fragment.
+    enum News {
+        /// The message needs no bytes any more.
+        case nothing
+        /// Its highest offset rose by so much; with its bytes if it is whole now.
+        case grew(by: Int, whole: [UInt8]?)
+        /// Earlier fragments told another size.
+        case contradiction
+        /// It is in more pieces than any sender makes.
+        case tooManyPieces
+    }
+
+    /// Takes a fragment of a message of `total` bytes.
+    mutating func take(_ bytes: RawSpan, at offset: Int, of total: Int) -> News {
+        guard state == .partial else { return .nothing }
+        guard message.total == total else { return .contradiction }
+        let highest = message.highest
+        guard message.insert(bytes, at: offset) else { return .tooManyPieces }
+        if message.isWhole { state = .whole }
+        return .grew(by: message.highest - highest, whole: state == .whole ? message.bytes : nil)
+    }
 }
 
 /// The room a receiver grants: absolute limits that only grow.

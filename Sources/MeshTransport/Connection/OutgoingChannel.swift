@@ -20,7 +20,6 @@ struct OutgoingMessage: Sendable {
     let isOrdered: Bool
     let acknowledgesAtOnce: Bool
     let reportsOutcome: Bool
-    let expires: Instant?
     var state = State.live
     /// The bytes before this offset left at least once.
     var sentOffset = 0
@@ -46,11 +45,29 @@ struct OutgoingMessage: Sendable {
         isOrdered = options.isOrdered
         acknowledgesAtOnce = options.acknowledgesAtOnce
         reportsOutcome = options.reportsOutcome
-        expires = options.expires
     }
 
-    /// Appends the part of the message that stands in `range`.
-    func copy(_ range: Range<Int>, into buffer: inout [UInt8]) {
+    /// Appends a MESSAGE frame with as much of `range` as fits into `room` bytes, and answers with that part;
+    /// `nil` if fewer than `least` bytes of it fit.
+    ///
+    /// `mutating`, so that it is not copied out of its queue.
+    mutating func write(
+        _ range: Range<Int>,
+        atLeast least: Int,
+        under header: MessageHeader,
+        room: Int,
+        into buffer: inout [UInt8]
+    ) -> Range<Int>? {
+        var (header, range) = (header, range)
+        header.isUnordered = !isOrdered
+        if acknowledgesAtOnce { header.acknowledgesAtOnce = true }
+        if range.count < byteCount || header.byteCount(length: byteCount) + byteCount > room {
+            header.fragment = MessageHeader.Fragment(total: byteCount, offset: range.lowerBound)
+            let payload = room - header.byteCount(length: range.count)
+            guard payload >= min(range.count, least) else { return nil }
+            range = range.prefix(payload)
+        }
+        header.encode(length: range.count, into: &buffer)
         if range.lowerBound < head.count {
             buffer.append(contentsOf: head[range.clamped(to: head.indices)])
         }
@@ -58,18 +75,29 @@ struct OutgoingMessage: Sendable {
             let start = max(range.lowerBound, head.count) - head.count
             buffer.append(contentsOf: bytes[start..<range.upperBound - head.count])
         }
+        return range
+    }
+
+    /// The peer has `range`; answers whether that makes a live message whole.
+    mutating func acknowledge(_ range: Range<Int>) -> Bool {
+        guard state == .live else { return false }
+        guard range.count < byteCount else { return true }
+        acknowledged.insert(range)
+        lost.remove(range)
+        return acknowledged.first == 0..<byteCount
     }
 
     /// Frees the memory of what nobody sends any more.
     mutating func forgetBytes() { bytes = [] }
 
-    /// Nothing of it is sent again.
-    mutating func end(_ state: State) {
+    /// Nothing of it is sent again; answers what its queue and its sender have to know.
+    mutating func end(_ state: State) -> (token: UInt64, cost: Int, reportsOutcome: Bool) {
         self.state = state
         forgetBytes()
-        lost = ByteRanges()
-        acknowledged = ByteRanges()
+        if !lost.isEmpty { lost = ByteRanges() }
+        if !acknowledged.isEmpty { acknowledged = ByteRanges() }
         isEmptyLost = false
+        return (token, cost, reportsOutcome)
     }
 }
 
@@ -137,10 +165,11 @@ struct OutgoingChannel: NumberedChannel {
     }
 
     /// Whether the last message with a sequence has bytes that never left.
-    @inline(__always)
     var hasPartial: Bool {
-        let last = sent.count - 1
-        return sent[last]?.state == .live && sent[last]?.isWhollySent == false
+        mutating get {
+            let last = sent.count - 1
+            return sent[last]?.state == .live && sent[last]?.sentOffset != sent[last]?.byteCount
+        }
     }
 
     /// Forgets messages at the front that are done.
@@ -158,47 +187,31 @@ protocol NumberedChannel: Sendable {
 }
 
 /// Channels by number, in the order of their numbers.
-struct ChannelTable<Channel: NumberedChannel>: Sendable {
-    private(set) var channels: InPlaceArray<Channel> = []
+typealias ChannelTable<Channel: NumberedChannel> = InPlaceArray<Channel>
 
-    var count: Int { channels.count }
-    var indices: Range<Int> { channels.indices }
-
-    subscript(index: Int) -> Channel {
-        @inline(__always) _read { yield channels[index] }
-        @inline(__always) _modify { yield &channels[index] }
-    }
-
+extension InPlaceArray where Element: NumberedChannel {
     func index(of number: ChannelNumber) -> Int? {
         let index = partition(number)
-        return index < channels.count && channels[index].number == number ? index : nil
+        guard index < count else { return nil }
+        return self[index].number == number ? index : nil
     }
 
     /// The first place whose number is at or above `number`.
     func partition(_ number: ChannelNumber) -> Int {
-        // Numbers are dense in practice: the number is the place, or not far from it.
         var low = 0
-        var high = channels.count
+        var high = count
         while low < high {
             let middle = (low + high) / 2
-            if channels[middle].number >= number { high = middle } else { low = middle + 1 }
+            if self[middle].number >= number { high = middle } else { low = middle + 1 }
         }
         return low
     }
 
     /// Adds a channel whose number is not in the table and returns its place.
     @discardableResult
-    mutating func insert(_ channel: Channel) -> Int {
+    mutating func insert(_ channel: Element) -> Int {
         let index = partition(channel.number)
-        channels.insert(channel, at: index)
+        insert(channel, at: index)
         return index
-    }
-
-    mutating func remove(at index: Int) {
-        channels.remove(at: index)
-    }
-
-    mutating func removeAll() {
-        channels.removeAll()
     }
 }

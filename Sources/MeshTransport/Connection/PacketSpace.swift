@@ -27,7 +27,7 @@ enum UrgentFrame: Hashable, Sendable {
 }
 
 /// A packet that asked for an acknowledgment.
-struct SentPacket: Sendable {
+struct SentPacket: Sendable, BitwiseCopyable {
     enum State: UInt8, Sendable { case inFlight, acknowledged, lost }
 
     let number: UInt64
@@ -43,17 +43,39 @@ struct SentPacket: Sendable {
     let tag: UInt32
     /// The same of the background's controller; `nil` if nothing of that class is in it.
     let backgroundTag: UInt32?
-    var frames: [SentFrame]
+    /// Where its frames stand among the ``SentFrames`` of its space.
+    let (firstFrame, frameCount): (Int, Int)
+    /// Whether it tries a size of the path: its loss says nothing of congestion.
+    let isPathProbe: Bool
     var state = State.inFlight
     /// Whether a probe already carried its frames again.
     var wasProbed = false
     /// When it was declared lost.
     var lostAt = Instant.zero
 
-    /// Whether it tries a size of the path: its loss says nothing of congestion.
-    var isPathProbe: Bool {
-        guard case .pathProbe? = frames.first else { return false }
-        return true
+    var frames: Range<Int> { firstFrame..<firstFrame + frameCount }
+}
+
+/// The frames of all packets that are remembered, numbered as they left: one ring, so that no packet allocates.
+struct SentFrames: Sendable {
+    private var ring = Queue<SentFrame>()
+    private var start = 0
+
+    /// The number of the next frame.
+    var end: Int { start + ring.count }
+
+    subscript(number: Int) -> SentFrame {
+        guard let frame = ring[number - start] else {
+            preconditionFailure("a frame lives as long as its packet: \(number)")
+        }
+        return frame
+    }
+
+    mutating func append(_ frame: SentFrame) { ring.append(frame) }
+
+    mutating func forgetFirst(_ count: Int) {
+        for _ in 0..<count { ring.popFirst() }
+        start += count
     }
 }
 
@@ -69,6 +91,7 @@ struct PacketSpace: Sendable {
     var acknowledgmentDue: Instant?
 
     var sent = Queue<SentPacket>()
+    var frames = SentFrames()
     var largestSent: UInt64?
     var largestAcknowledged: UInt64?
     /// What the peer acknowledged, so that only news are looked at.
@@ -82,7 +105,7 @@ struct PacketSpace: Sendable {
 
     init(identifier: UInt32) { self.identifier = identifier }
 
-    /// Notes a packet; `false` if it came before.
+    /// Notes a packet that came, and when it is to be acknowledged.
     mutating func note(
         _ number: UInt64,
         elicits: Bool,
@@ -117,12 +140,11 @@ struct PacketSpace: Sendable {
 
     /// Forgets packets at the front that nothing is awaited of.
     mutating func prune(before instant: Instant) {
-        while let state = sent[0]?.state, let lostAt = sent[0]?.lostAt {
-            switch state {
-            case .inFlight: return
-            case .lost where lostAt >= instant: return
-            case .lost, .acknowledged: sent.popFirst()
-            }
+        while let packet = sent.first, packet.state != .inFlight,
+            packet.state == .acknowledged || packet.lostAt < instant
+        {
+            sent.popFirst()
+            frames.forgetFirst(packet.frameCount)
         }
     }
 }

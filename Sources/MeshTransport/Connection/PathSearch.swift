@@ -33,6 +33,8 @@ struct PathSearch: Sendable {
     /// Probes of the size tried now that did not arrive.
     private var misses = 0
     private var filled = 0
+    /// Whether there was nothing to find out in this round.
+    var isResting = false
 
     /// Large packets in a row that vanished, since one arrived.
     private var vanished = 0
@@ -44,7 +46,7 @@ struct PathSearch: Sendable {
 
     /// Whether a probe may leave at all: who sends little asks nothing more of the path.
     @inline(__always)
-    var isSearching: Bool { filled == Self.patience && underWay == nil }
+    var isSearching: Bool { filled == Self.patience && underWay == nil && !isResting }
 
     /// A full datagram left.
     mutating func left(full isFull: Bool) {

@@ -18,9 +18,6 @@ struct Reassembly: Sendable {
 
     var isWhole: Bool { bytes.count == total }
 
-    /// How many bytes `end` raises the highest offset by.
-    func growth(to end: Int) -> Int { max(0, end - highest) }
-
     /// Takes a fragment; `false` if there are too many pieces.
     ///
     /// Bytes that came before are dropped.

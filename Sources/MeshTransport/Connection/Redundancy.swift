@@ -41,8 +41,6 @@ struct Redundancy: Sendable {
     private(set) var pending: [Copy] = []
     /// The share of packets lost, averaged over about 256.
     private(set) var loss = 0.0
-    /// The mean length in time of gaps in which all was lost.
-    private(set) var gap: Duration = .zero
     private var tokens = 0.0
     private var filled = Instant.zero
 
@@ -54,9 +52,6 @@ struct Redundancy: Sendable {
         for _ in 0..<min(cameAfterAll, 1024) { loss = max(loss - (1 - loss) / 256, 0) }
         isActive = loss >= (isActive ? Self.lossEnds : Self.lossBegins)
     }
-
-    /// Packets that left in this time were lost, all of them.
-    mutating func note(gap length: Duration) { gap += (length - gap) / 8 }
 
     /// Whether messages ride again.
     private(set) var isActive = false
@@ -72,10 +67,9 @@ struct Redundancy: Sendable {
         return count
     }
 
-    /// The time between two copies; longer where losses come in gaps.
+    /// The time between two copies.
     func spacing(roundTrip: Duration) -> Duration {
-        let usual = min(max(roundTrip / 10, .milliseconds(1)), .milliseconds(4))
-        return gap >= usual ? min(gap, .milliseconds(8)) : usual
+        min(max(roundTrip / 10, .milliseconds(1)), .milliseconds(4))
     }
 
     // MARK: What rides again
