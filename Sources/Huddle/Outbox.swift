@@ -39,6 +39,7 @@ final class Outbox: Sendable {
             }
             if state.posted[last].isAlike(message) {
                 state.posted[last].payloads += message.payloads
+                state.cost -= message.requestCost
             } else {
                 state.posted.append(message)
             }
@@ -67,17 +68,21 @@ final class Outbox: Sendable {
 extension OutboundMessage {
     /// What the messages count for in the outbox.
     ///
-    /// The fast lane drops what must wait: of that an eighth as many go in advance.
+    /// The fast lane drops what must wait, so no more goes in advance than it holds: 256 rows, of 1,024 messages
+    /// in all.
     var postingCost: Int {
-        let overhead = lane == .fast ? 8 * Outbox.overhead : Outbox.overhead
-        return payloads.reduce(0) { $0 + $1.count + overhead }
+        let (perByte, perMessage) = lane == .fast ? (12, 2 * Outbox.overhead) : (1, Outbox.overhead)
+        return payloads.reduce(requestCost) { $0 + perByte * $1.count + perMessage }
     }
 
-    /// Whether both may be one request.
+    /// The part of that which messages that are alike pay once.
+    fileprivate var requestCost: Int { lane == .fast ? 6 * Outbox.overhead : 0 }
+
+    /// Whether both may be one request; one with a key must be able to take another's place.
     fileprivate func isAlike(_ other: OutboundMessage) -> Bool {
         session == other.session && channel == other.channel && lane == other.lane
             && recipients == other.recipients && priority == other.priority
-            && expires == other.expires && lane == .reliable
+            && expires == other.expires && key == 0 && other.key == 0
     }
 }
 

@@ -34,7 +34,7 @@ extension SessionLanes {
             ? [MessageBody(bytes: message.payloads[0])]
             : MessageBody.gather(
                 message.payloads,
-                upTo: rowBytes(to: recipients, among: participants, endpoint)
+                upTo: rowBytes(message.lane, to: recipients, among: participants, endpoint)
             )
         outstanding[request] = Outstanding(
             // One more than the recipients, so that the request cannot end inside this loop.
@@ -89,11 +89,13 @@ extension SessionLanes {
 
     /// How long a row of messages may be so that one packet carries it to each recipient.
     private func rowBytes(
+        _ lane: Lane,
         to recipients: [ParticipantID],
         among participants: [Participant],
         _ endpoint: borrowing Endpoint
     ) -> Int {
-        var least = Limits.datagramCeilingBytes
+        // The fast lane cuts at what every path carries.
+        var least = lane == .fast ? Limits.datagramFloorBytes : Limits.datagramCeilingBytes
         for participant in participants where recipients.contains(participant.id) {
             let nodeID = participant.process.nodeID
             least = min(least, endpoint.datagramBytes(to: nodeID) ?? Limits.datagramFloorBytes)

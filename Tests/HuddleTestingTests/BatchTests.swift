@@ -131,6 +131,37 @@ struct BatchTests {
         #expect(await reader.value == Array(0..<1500))
     }
 
+    @Test(
+        "small fast messages share their frames, each arrives once, and those with keys keep them"
+    )
+    func fastRows() async throws {
+        let (simulation, participants, sessions) = try await room(seed: 6)
+        simulation.network.set(delay: .milliseconds(1), duplicate: 0.2)
+        let (session, theirs) = (sessions[0], sessions[1])
+        let reader = try await participants[1].run {
+            let messages = await theirs.messages(on: "x", mode: .unreliable)
+            return Task { await messages.reduce(into: [Message]()) { $0.append($1) } }
+        }
+        try await participants[0].run { try await session.sendFast([], on: "x") }
+        await simulation.advance(by: .seconds(1))
+        // In frames of their own they would be more than the 256 that the lane holds.
+        let payloads = (0..<900).map { [UInt8($0 >> 8), UInt8($0 & 255)] }
+        try await participants[0].run {
+            for payload in payloads { try await session.sendFast(payload, on: "x") }
+            for key in 1...2 as ClosedRange<UInt8> {
+                try await session.sendFast([key], on: "x", key: UInt64(key))
+            }
+        }
+        await simulation.advance(by: .seconds(1))
+        reader.cancel()
+        let messages = await reader.value.dropFirst()
+        #expect(messages.count == 902)
+        #expect(Set(messages.filter { $0.key == 0 }.map(\.payload)) == Set(payloads))
+        for key in 1...2 as ClosedRange<UInt8> {
+            #expect(messages.filter { $0.key == key }.map(\.payload) == [[key]])
+        }
+    }
+
     @Test("who only hands over waits for a slow reader all the same, and hears that it left")
     func boundedAdvance() async throws {
         let (simulation, participants, sessions) = try await room(seed: 5)
