@@ -94,7 +94,7 @@ extension Engine {
             guard let path = endpoint.statistics(of: link.process.nodeID) else { return slowest }
             return max(slowest, path.roundTrip * 3 / 2 + path.jitter * 4)
         }
-        return min(max(slowest + .milliseconds(15), .milliseconds(25)), .milliseconds(500))
+        return min(max(slowest + .milliseconds(10), .milliseconds(15)), .milliseconds(500))
     }
 
     private mutating func tellClock() {

@@ -30,6 +30,11 @@ struct DriftController: Sendable {
     private static let gentle = Duration.milliseconds(40)
     /// More is not caught up by running faster.
     static let reach = Duration.milliseconds(150)
+    /// So much can reports be off by themselves, and now and then many in a row are.
+    private static let noise = Duration.milliseconds(17)
+    /// Once a film runs, what may be noise must last so long: then the first and the last look share no report.
+    private static let persistence = Duration.seconds(1)
+    private static let freshness = Duration.seconds(3)
     private static let spacing = Duration.milliseconds(250)
     /// A player tells of many frames early, by up to half a frame, and of how many goes up and down with the seconds:
     /// of half as many reports the median would now and then be one of those.
@@ -44,15 +49,17 @@ struct DriftController: Sendable {
     private var samples: [(position: Int64, at: Instant)] = []
     private var fence = Instant.zero
     private var lastError: Duration?
+    /// Since when every look found more than is let be.
+    private var offSince: Instant?
     /// Whether the player may be anywhere: then the first samples decide.
     private var isDoubtful = false
-    /// Whether what the last start left behind is still to be made good.
-    private var isFresh = false
+    /// Until when what the last start, or step of the clock, left behind is made good.
+    private var freshUntil = Instant.zero
 
     /// The player was told to run.
     mutating func started(now: Instant) {
         begin(after: .milliseconds(300), now: now)
-        isFresh = true
+        freshUntil = now + Self.freshness
     }
 
     /// Something was done: what counts is reported at least `pause` from now.
@@ -60,13 +67,14 @@ struct DriftController: Sendable {
         samples = []
         fence = max(fence, now + pause)
         nextLook = fence
-        (lastError, isSure) = (nil, false)
+        (lastError, offSince, isSure) = (nil, nil, false)
     }
 
     /// Nobody knows where the player is since now.
     mutating func doubt(now: Instant) {
         begin(after: .milliseconds(50), now: now)
         isDoubtful = true
+        freshUntil = now + Self.freshness
     }
 
     /// The player stands, or goes its own way.
@@ -104,16 +112,19 @@ struct DriftController: Sendable {
         self.error = error
         isSure = lastError != nil
         nextLook = now + Self.spacing
+        offSince = error.magnitude > Self.tolerance ? offSince ?? now : nil
         guard let lastError, (lastError < .zero) == (error < .zero) else { return nil }
         // What both looks saw: so it never swings.
         let common = lastError.magnitude < error.magnitude ? lastError : error
         guard common.magnitude > Self.tolerance else {
             // A little is seen by all the samples that it can have, or not at all.
-            guard isFresh, samples.count == Self.sampleLimit else { return nil }
-            isFresh = false
+            guard now < freshUntil, samples.count == Self.sampleLimit else { return nil }
+            freshUntil = .zero
             return common.magnitude > Self.fineTolerance
                 ? .nudge(Self.nudge(against: common, at: course.timeline.rate)) : nil
         }
+        let hasLasted = now - (offSince ?? now) >= Self.persistence
+        guard hasLasted || now < freshUntil || common.magnitude > Self.noise else { return nil }
         return common.magnitude > Self.reach
             ? .far : .nudge(Self.nudge(against: common, at: course.timeline.rate))
     }

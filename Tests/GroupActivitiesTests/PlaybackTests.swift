@@ -88,7 +88,9 @@ struct PlaybackTests {
         return false
     }
 
-    @Test("seed 001: two programs, one film, in step beside messages; no mpv outlives its program")
+    @Test(
+        "seed 001: two programs, one film, in step beside messages; no mpv outlives its program — P16"
+    )
     func seed001() async throws {
         try await withCinema("SeedSamples") { cinema in
             let (ada, bob) = (cinema.programs[0], cinema.programs[1])

@@ -3,7 +3,7 @@ import HuddleMedia
 import MeshWire
 import Testing
 
-@Suite("mpv's JSON lines — 50-journal-and-playback B7") struct MPVConnectionTests {
+@Suite("mpv's JSON lines — 50-journal-and-playback B7, P6") struct MPVConnectionTests {
     private static let now = Instant(nanoseconds: 1_000_000_000)
 
     /// What mpv 0.35.1 wrote while a file was loaded, sought in and played to its end.

@@ -134,7 +134,7 @@ struct MPVPlayerTests {
 
     // MARK: Its life
 
-    @Test("killed once it comes back with its item; killed again it is an error") func crash()
+    @Test("killed once it comes back with its item; killed again it is an error — P6") func crash()
         async throws
     {
         let test = try await TestPlayer()

@@ -34,7 +34,7 @@ struct ReturningTests {
         #expect(Set(lives.map(\.nodeID)).count == 1)
     }
 
-    @Test("who was removed comes back too, and writes count from then on") func afterRemoval()
+    @Test("who left can make a room of its own, where its writes count") func ownRoom()
         throws
     {
         let world = try EngineWorld.room(2)

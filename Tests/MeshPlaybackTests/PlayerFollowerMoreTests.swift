@@ -29,6 +29,32 @@ import Testing
         }
     }
 
+    @Test(
+        "half a second of late reports moves nobody; three seconds of them are a player that is late",
+        arguments: [(12, false), (75, true)]
+    )
+    func lateReports(count: Int64, isNudged: Bool) {
+        var follower = PlayerFollower()
+        var outputs: [PlayerFollower.Output] = []
+        func at(_ milliseconds: Int64) -> Instant { .zero + .milliseconds(milliseconds) }
+        var running = Timeline(item: Stage.film, revision: .zero, phase: .running)
+        running.at = SessionInstant(nanoseconds: 0)
+        follower.load(Stage.film)
+        follower.clockChanged(ClockMap(generation: 1, origin: .zero, base: running.at), now: at(0))
+        follower.handle(.loaded(duration: 0, frame: 40_000_000, isSeekable: true), at: at(0))
+        follower.handle(.restarted, at: at(0))
+        follower.follow(running, now: at(0))
+        _ = follower.poll(now: at(40), into: &outputs)
+        #expect(outputs.first == .command(.resume))
+        outputs = []
+        for frame in 2...300 as ClosedRange<Int64> {
+            let now = at(frame * 40 + ((150..<150 + count).contains(frame) ? 8 : 0))
+            follower.handle(.position(frame * 40_000_000), at: now)
+            _ = follower.poll(now: now, into: &outputs)
+        }
+        #expect(outputs.first == (isNudged ? .command(.rate(1_008_000)) : nil))
+    }
+
     @Test("what a start leaves behind is made good, once") func startsFinely() {
         var stage = Stage(2)
         // Where a frame begins.

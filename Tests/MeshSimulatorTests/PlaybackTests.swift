@@ -50,6 +50,70 @@ import Testing
         #expect(percentile(steady, 0.95) <= 5)
     }
 
+    @Test(
+        "P3: an interstitial of 15 s is waited for if the lead says so; else its viewer comes back alone",
+        arguments: [true, false]
+    )
+    func interstitial(isWaitedFor: Bool) throws {
+        let room = try PlaybackRoom(3, seed: 3)
+        let wait = PlaybackRules.Wait(.playingInterstitial, milliseconds: 60_000)
+        if isWaitedFor { room.perform(.wait(for: [wait]), on: 0) }
+        room.perform(.play, on: 0)
+        try room.wait("all run") { room.places.count == 3 }
+        room.run(.seconds(2))
+        room.perform(.suspend(true, for: .playingInterstitial), on: 2)
+        room.perform(.pause, on: 2)
+        room.run(.seconds(15))
+        #expect(room.places.count == (isWaitedFor ? 0 : 2))
+        room.perform(.suspend(false), on: 2)
+        room.run(.seconds(2))
+        try #require(room.places.count == 3)
+        #expect(room.skew ?? .infinity < 3)
+        #expect(abs(Double(room.places[0]) / 1e9 - (isWaitedFor ? 4 : 19)) < 0.5)
+    }
+
+    @Test("P7: the leader dies while all are held, and the wait still ends when it is due")
+    func leaderDiesHeld() throws {
+        let room = try PlaybackRoom(4, seed: 7)
+        room.perform(.wait(for: [.init(.userActionRequired, milliseconds: 5000)]), on: 0)
+        room.perform(.play, on: 0)
+        try room.wait("all run") { room.places.count == 4 }
+        let leader = try #require(room.leader)
+        room.perform(.suspend(true), on: (leader + 1) % 4)
+        room.perform(.pause, on: (leader + 1) % 4)
+        room.run(.seconds(1))
+        room.crash(leader)
+        room.run(.milliseconds(3800))
+        #expect(room.places.isEmpty)
+        room.run(.milliseconds(700))
+        #expect(room.places.count == 2)
+        #expect(room.skew ?? .infinity < 3)
+    }
+
+    @Test("P17: behind a transfer that fills the link players start as soon and stay as near")
+    func behindTransfer() throws {
+        let room = try PlaybackRoom(2, seed: 17)
+        var link = LinkConditions()
+        (link.rateBitsPerSecond, link.delay) = (20_000_000, .milliseconds(1))
+        room.world.faults.setAll(link)
+        room.run(.seconds(5))
+        for round in 0..<6 {
+            // More than the link takes until the round is over.
+            let (before, begin) = (room.transferred, room.world.time)
+            room.transfer(7 << 20, from: 0, to: 1)
+            room.run(.milliseconds(500))
+            room.perform(.play, on: round % 2)
+            try room.wait("both run", within: .milliseconds(40)) { room.places.count == 2 }
+            room.run(.seconds(2))
+            #expect(room.skew ?? .infinity <= 3, "round \(round)")
+            room.perform(.pause, on: 1 - round % 2)
+            room.run(.milliseconds(300))
+            #expect(room.places.isEmpty && Set(room.frames).count == 1)
+            let rate = Double(room.transferred - before) / (room.world.time - begin).milliseconds
+            #expect(rate > 0.75 * 2500, "bytes a millisecond, round \(round)")
+        }
+    }
+
     @Test("P7: the leader dies while all play, and no survivor's player is told anything")
     func leaderDies() throws {
         for seed in 1...4 as ClosedRange<UInt64> {

@@ -23,7 +23,9 @@ package final class PlaybackProcess: SimulatedProcess {
         case seek(Int64)
         case rate(Int32)
         /// Goes its own way, or comes back.
-        case suspend(Bool)
+        case suspend(Bool, for: SuspensionReason = .userActionRequired)
+        /// Has all wait for whoever goes its own way for one of these reasons.
+        case wait(for: [PlaybackRules.Wait])
         /// The player's process stands still for a while.
         case freeze(Duration)
     }
@@ -79,7 +81,8 @@ package final class PlaybackProcess: SimulatedProcess {
                 now: now
             )
         case .rate(let rate): take(coordinator.ask(.rate(rate)), now: now)
-        case .suspend(let isSuspended): suspend(&absence, isSuspended, .userActionRequired, now)
+        case .suspend(let isSuspended, let reason): suspend(&absence, isSuspended, reason, now)
+        case .wait(let waits): take(coordinator.wait(for: waits), now: now)
         case .freeze(let duration): seat.player.freeze(for: duration, now: now)
         }
     }

@@ -20,6 +20,8 @@ package final class PlaybackRoom {
     package var draw: SeededGenerator
     /// Called after each step.
     package var watch: (() -> Void)?
+    /// Bytes of attachments that arrived.
+    package private(set) var transferred = 0
     private let seed: UInt64
     private let session: SessionID
     private let traits: ModelPlayer.Traits
@@ -134,6 +136,15 @@ package final class PlaybackRoom {
         take(world.perform(command, on: index))
     }
 
+    /// Has one machine send another so many bytes of an attachment, as fast as their link lets it.
+    package func transfer(_ byteCount: Int, from sender: Int, to receiver: Int) {
+        guard let peer = world.nodes[receiver].process?.engine.process.nodeID else { return }
+        let part = [UInt8](repeating: 7, count: 64 << 10)
+        for _ in 0..<byteCount / part.count {
+            perform(.engine(.sendContent(peer, part, isPart: true)), on: sender)
+        }
+    }
+
     /// Lets the world go on for a time.
     package func run(_ duration: Duration) {
         let end = world.time + duration
@@ -158,6 +169,7 @@ package final class PlaybackRoom {
             switch event {
             case .roomRecord(let record): self.record = self.record ?? record
             case .completed(let request, _), .joined(let request): answered.insert(request)
+            case .content(_, let bytes): transferred += bytes.count
             default: break
             }
         }
