@@ -23,13 +23,12 @@ struct BenchTests {
     @Test(
         "two nodes on loopback: each figure is there, beside its limit",
         arguments: [
-            ("bulk", 2), ("messages", 4), ("fast", 1), ("fanout", 8),
+            ("bulk", 9), ("messages", 5), ("fast", 2), ("fanout", 8),
         ]
     )
     func lanes(verb: String, count: Int) throws {
         let rows = try rows(verb, "--seconds", "1")
-        // With AES in hardware both ciphers are measured.
-        #expect(rows.count == count || verb == "bulk" && rows.count == 2 * count)
+        #expect(rows.count == count)
         for row in rows {
             #expect(row.figure > 0 && row.figure.isFinite, "\(row.name)")
             if let limit = row.limit, let ratio = row.ratio {

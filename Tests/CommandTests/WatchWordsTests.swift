@@ -96,6 +96,10 @@ struct WatchWordsTests {
         #expect(errors.others.isEmpty)
     }
 
+    @Test("what never came is a figure too") func endless() {
+        #expect([Double.infinity, 1.25].map { decimals($0, 1) } == ["inf", "1.3"])
+    }
+
     @Test("positions and speeds as players show them")
     func figures() {
         #expect(clock(0) == "0:00")

@@ -340,14 +340,14 @@ let commandTable: [CommandSpecification] = [
                 + "and while the link becomes ten times slower; needs root or 'unshare -Urn', ip and tc.",
             "soak: 64 connections over loopback while some leave and others come; checks that every message "
                 + "arrives once and in order, and prints what that costs in memory.",
-            "playback: three to five 'huddle watch' without a window, each with an mpv of its own, and a meter that "
+            "playback: two to five 'huddle watch' without a window, each with an mpv of its own, and a meter that "
                 + "only looks at the players; needs mpv and ffmpeg.",
         ],
         examples: ["huddle bench failover --nodes 3,5 --trials 100", "huddle bench coding --json"],
         operandCount: 1...1,
         verbs: BenchCommand.verbs,
         options: [
-            .value("--nodes", "N,N", "sizes of the room (default: 3,5,16)"),
+            .value("--nodes", "N,N", "sizes of the room (default: 3,5,16); playback: viewers (3)"),
             .value(
                 "--trials",
                 "T",

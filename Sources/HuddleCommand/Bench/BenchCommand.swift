@@ -19,10 +19,10 @@ enum BenchCommand {
         let isOfLanes = !["failover", "coding", "activities"].contains(verb)
         for option in ["--nodes", "--trials", "--loss", "--keep"]
         where isOfLanes && invocation.has(option)
-            && !(verb == "playback" && ["--trials", "--keep"].contains(option))
+            && !(verb == "playback" && option != "--loss")
         {
             let owners =
-                ["--trials", "--keep"].contains(option) ? "failover and playback" : "failover"
+                option != "--loss" ? "failover and playback" : "failover"
             throw .usage("\(option) is of \(owners), not of \(verb)", command: "bench")
         }
         let isTimed = ["bulk", "messages", "fast", "fanout", "tcp", "soak", "playback"].contains(

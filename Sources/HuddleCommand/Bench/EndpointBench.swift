@@ -1,4 +1,3 @@
-import MeshCrypto
 import MeshNet
 import MeshTransport
 import MeshWire
@@ -76,17 +75,37 @@ struct EndpointBench {
             unit: "KiB",
             goal: "≤ 16 KiB"
         ).show(asJSON: isJSON)
-        let chunk = [UInt8](repeating: 7, count: 16 << 10)
-        for star in stars { for _ in 0..<8 { star.send(chunk) } }
-        for index in stars.indices {
-            try stars[index].run(within: Self.patience) { $0.arrived == 8 }
+        // A channel's first window, each message with bytes of its own.
+        let (count, bytes) = (16, 16 << 10)
+        let rest = ProcessMemory.heapBytes
+        for star in stars {
+            for _ in 0..<count { star.send([UInt8](repeating: 7, count: bytes)) }
         }
-        let busy = Double(ProcessMemory.heapBytes - before) / ends
         BenchRow(
-            name: "memory of an end after 128 KiB each way of eight messages",
-            figure: busy / 1024,
+            name: "memory of a sender, more with a window on its way",
+            figure: Double(ProcessMemory.heapBytes - rest) / Double(Self.pairs) / 1024,
             unit: "KiB",
-            limit: BenchRow.Limit(name: "KiB idle", figure: idle / 1024)
+            limit: BenchRow.Limit(name: "KiB of the window", figure: Double(count * bytes >> 10)),
+            goal: "≤ 1.1×"
+        ).show(asJSON: isJSON)
+        withExtendedLifetime(stars) {}
+    }
+
+    /// Small messages a second with nothing above the transport, each in a frame of its own.
+    func messages(on lane: Lane) throws {
+        var star = try Star(peers: 1, connectingWithin: Self.patience)
+        let (start, turn) = (SystemClock.now(), 200)
+        while SystemClock.now() - start < duration {
+            let (wanted, end) = (star.arrived + turn, SystemClock.now() + .milliseconds(50))
+            star.send(Self.payload, times: turn, lane: lane)
+            // Fast ones may never come.
+            try star.run(within: Self.patience) { $0.arrived >= wanted || SystemClock.now() > end }
+        }
+        BenchRow(
+            name: "64 B \(lane), transport alone, both ends on one thread",
+            figure: Double(star.arrived) / (SystemClock.now() - start).milliseconds,
+            unit: "k/s",
+            goal: lane == .reliable ? "≥ 5000 k/s" : "≥ 4000 k/s"
         ).show(asJSON: isJSON)
     }
 
@@ -99,7 +118,7 @@ struct EndpointBench {
             let end = start + duration
             while SystemClock.now() < end {
                 let wanted = star.arrived + peers * 16
-                for _ in 0..<16 { star.send(Self.payload) }
+                star.send(Self.payload, times: 16)
                 try star.run(within: Self.patience) { $0.arrived >= wanted }
             }
             let seconds = (SystemClock.now() - start).milliseconds / 1000
@@ -119,105 +138,6 @@ struct EndpointBench {
                 unit: "µs, both ends",
                 digits: 2
             ).show(asJSON: isJSON)
-        }
-    }
-}
-
-/// One end in the middle and others around it, each on a socket of its own.
-private struct Star {
-    let hub: SocketEndpoint
-    let peers: [SocketEndpoint]
-    /// The hub's channel to each peer that is connected.
-    private(set) var channels: [(peer: NodeID, number: ChannelNumber)] = []
-    /// Messages that came to the peers.
-    private(set) var arrived = 0
-    private var received = ReceiveBatch()
-
-    init(peers count: Int) throws {
-        var secrets = SystemSecrets()
-        let room = RoomSecret(from: &secrets)
-        hub = try SocketEndpoint(bind: SocketAddress(127, 0, 0, 1, port: 0), room: room)
-        peers = try (0..<count).map { place in
-            // Each has an address of its own, as strangers have: what one source may cost is bounded.
-            let address = SocketAddress(127, 78, 0, UInt8(place + 1), port: 0)
-            return try SocketEndpoint(bind: address, room: room)
-        }
-    }
-
-    init(peers count: Int, connectingWithin patience: Duration) throws {
-        try self.init(peers: count)
-        dial()
-        try connect(within: patience)
-    }
-
-    func dial() {
-        let now = SystemClock.now()
-        let target = DialTarget.member(address: hub.address, expected: hub.use { $0.nodeID })
-        for peer in peers {
-            peer.use { _ = $0.dial(target, now: now) }
-            peer.flush(now)
-        }
-    }
-
-    mutating func connect(within patience: Duration) throws {
-        let count = peers.count
-        try run(within: patience) { $0.channels.count == count }
-    }
-
-    /// Gives the hub a message for each peer.
-    func send(_ message: [UInt8]) {
-        let now = SystemClock.now()
-        let options = SendOptions(reportsOutcome: false)
-        for channel in channels {
-            _ = hub.use {
-                try? $0.send(
-                    message,
-                    on: channel.number,
-                    to: channel.peer,
-                    options: options,
-                    now: now
-                )
-            }
-        }
-        hub.flush(now)
-    }
-
-    /// Drives all ends until `isEnough`.
-    mutating func run(within patience: Duration, until isEnough: (Star) -> Bool) throws {
-        let limit = SystemClock.now() + patience
-        let all = [hub] + peers
-        let descriptors = all.map(\.descriptor)
-        while !isEnough(self) {
-            var now = SystemClock.now()
-            guard now < limit else { throw Failure("failed", "a peer did not answer") }
-            let due = all.compactMap(\.deadline).min() ?? limit
-            let ready = waitReadable(descriptors, until: min(due, limit))
-            now = SystemClock.now()
-            for (place, end) in all.enumerated()
-            where ready[place] || (end.deadline ?? limit) <= now {
-                now = end.receive(into: &received)
-                takeEvents(of: end, isHub: place == 0)
-                end.flush(now)
-                takeEvents(of: end, isHub: place == 0)
-            }
-        }
-    }
-
-    private mutating func takeEvents(of end: SocketEndpoint, isHub: Bool) {
-        var connected: [NodeID] = []
-        var count = 0
-        end.takeEvents { event in
-            switch event {
-            case .connected(let found): connected.append(found.peer)
-            case .connection(_, .received): count += 1
-            default: break
-            }
-        }
-        arrived += count
-        guard isHub else { return }
-        for peer in connected {
-            let number = hub.use { try? $0.openChannel(to: peer, name: [1], class: .normal) }
-            if let number { channels.append((peer, number)) }
         }
     }
 }

@@ -18,24 +18,26 @@ struct TransportBench {
     private static let messageBytes = 64
     private static let bulkBytes = 64 << 10
     private static let bulkBatch = 16
-    /// Datagrams of a pair on loopback, once it has found that they fit.
-    private static let datagramBytes = 65_488
+    /// Datagrams of a pair on loopback, once it has found that they fit, and on Ethernet under IPv6.
+    private static let (loopbackBytes, ethernetBytes) = (65_488, 1452)
 
     func run(_ verb: String) async throws(Failure) -> Int32 {
         do {
             switch verb {
             case "bulk":
-                if Sodium.hasHardwareAES { try await withPair { try await bulk($0, .aes256GCM) } }
-                try await withPair {
-                    $0.adapt = { $0.endpoint.prefersChaCha = true }
-                } measure: {
-                    try await bulk($0, .chacha20Poly1305)
-                }
+                let best: Suite = Sodium.hasHardwareAES ? .aes256GCM : .chacha20Poly1305
+                try await bulk("", best, Self.loopbackBytes, goal: 1500)
+                try await bulk(", Ethernet's size", best, Self.ethernetBytes, goal: 1150)
+                try await bulk(", ChaCha20", .chacha20Poly1305, Self.loopbackBytes, goal: 550)
             case "lossy":
                 _ = LinkBench.lossy(asJSON: isJSON)
                 try await lossy()
-            case "messages": try await withPair(measure: messages)
-            case "fast": try await withPair(measure: fast)
+            case "messages":
+                try await withPair(measure: messages)
+                try EndpointBench(isJSON: isJSON, duration: duration).messages(on: .reliable)
+            case "fast":
+                try await withPair(measure: fast)
+                try EndpointBench(isJSON: isJSON, duration: duration).messages(on: .fast)
             default: try await ping()
             }
         } catch {
@@ -57,32 +59,41 @@ struct TransportBench {
     }
 
     /// Megabytes a second of one reliable channel, and what they cost.
-    private func bulk(_ pair: BenchPair, _ suite: Suite) async throws {
-        let limit = try WireLimits.pipe(
-            datagramBytes: Self.datagramBytes,
+    private func bulk(_ how: String, _ suite: Suite, _ datagramBytes: Int, goal: Int) async throws {
+        let raw = try WireLimits.pipe(datagramBytes: datagramBytes, for: duration / 4)
+        let sealed = try WireLimits.pipe(
+            datagramBytes: datagramBytes,
             sealedWith: suite,
             for: duration / 2
         )
-        // The machine's better cipher needs no name.
-        let cipher = Sodium.hasHardwareAES && suite == .chacha20Poly1305 ? ", ChaCha20" : ""
-        let (rate, cost) = try await bulkRate(pair)
         BenchRow(
-            name: "bulk, one channel, 64 KiB messages\(cipher)",
-            figure: rate,
+            name: "sealed pipe between two threads\(how)",
+            figure: sealed,
             unit: "MB/s",
-            limit: BenchRow.Limit(
-                name: "as large datagrams, sealed, between two threads",
-                figure: limit
-            ),
-            goal: suite == .aes256GCM ? "≥ 0.8× or 1500 MB/s" : "≥ 550 MB/s"
+            limit: BenchRow.Limit(name: "the pipe not sealed", figure: raw)
         ).show(asJSON: isJSON)
-        BenchRow(
-            name: "processor time, both ends\(cipher)",
-            figure: cost,
-            unit: "s/GB",
-            goal: suite == .aes256GCM ? "≤ 1.9" : nil,
-            digits: 2
-        ).show(asJSON: isJSON)
+        try await withPair {
+            $0.adapt = {
+                $0.endpoint.prefersChaCha = suite == .chacha20Poly1305
+                $0.endpoint.transport.datagramBytes = datagramBytes
+            }
+        } measure: {
+            let (rate, cost) = try await bulkRate($0)
+            BenchRow(
+                name: "bulk, one channel, 64 KiB messages\(how)",
+                figure: rate,
+                unit: "MB/s",
+                limit: BenchRow.Limit(name: "the sealed pipe", figure: sealed),
+                goal: "≥ 0.8× and \(goal) MB/s"
+            ).show(asJSON: isJSON)
+            BenchRow(
+                name: "processor time, both ends\(how)",
+                figure: cost,
+                unit: "s/GB",
+                goal: suite == .aes256GCM ? "≤ 1.9" : nil,
+                digits: 2
+            ).show(asJSON: isJSON)
+        }
     }
 
     /// The same between nodes that lose datagrams, with no other limit than the machine.

@@ -110,7 +110,7 @@ func shown(_ duration: Duration) -> String {
 /// `value` with `count` decimals, a point between.
 func decimals(_ value: Double, _ count: Int) -> String {
     let scale = (0..<count).reduce(1.0) { power, _ in power * 10 }
-    let whole = Int((abs(value) * scale).rounded())
+    guard let whole = Int(exactly: (abs(value) * scale).rounded()) else { return "\(value)" }
     let sign = value < 0 && whole > 0 ? "-" : ""
     guard count > 0 else { return "\(sign)\(whole)" }
     let fraction = String(whole % Int(scale))

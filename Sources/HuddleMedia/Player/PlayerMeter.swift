@@ -29,7 +29,7 @@ package final class PlayerMeter {
     private let origin = SystemClock.now()
     private var lastRequest: Int64 = 0
     /// How often each player was told something that its viewer could notice.
-    private var touches: [Int]
+    private var touches: [(moves: Int, speeds: Int)]
 
     /// Connects to the players at these paths, at most 128.
     package init(paths: [String]) throws(SystemError) {
@@ -45,7 +45,7 @@ package final class PlayerMeter {
             players.append(player)
         }
         self.players = players
-        touches = Array(repeating: 0, count: players.count)
+        touches = Array(repeating: (0, 0), count: players.count)
     }
 
     /// Watches for a while.
@@ -94,10 +94,10 @@ package final class PlayerMeter {
     }
 
     /// How often each player was paused, resumed, moved or had its speed changed since this was asked last.
-    package func takeTouches() throws(Silent) -> [Int] {
+    package func takeTouches(countingSpeeds: Bool = true) throws(Silent) -> [Int] {
         for index in players.indices { _ = try lines(index) }
-        defer { touches = Array(repeating: 0, count: players.count) }
-        return touches
+        defer { touches = Array(repeating: (0, 0), count: players.count) }
+        return touches.map { $0.moves + (countingSpeeds ? $0.speeds : 0) }
     }
 
     /// When a player stood or ran as it shall, by its own word; `nil` if that took longer than `timeout`.
@@ -162,9 +162,10 @@ package final class PlayerMeter {
         guard !received.isClosed else { throw Silent(player: index) }
         // A name that is no UTF-8 spoils its line, and says nothing here.
         let lines = received.lines.compactMap { try? JSONReader.read($0) }
-        touches[index] += lines.count {
-            $0["event"]?.text == "seek" || ["pause", "speed"].contains($0["name"]?.text)
+        touches[index].moves += lines.count {
+            $0["event"]?.text == "seek" || $0["name"]?.text == "pause"
         }
+        touches[index].speeds += lines.count { $0["name"]?.text == "speed" }
         return lines
     }
 }

@@ -60,6 +60,12 @@ final class Audience {
             && members.allSatisfy { $0["state"]?.text == "ready" }
     }
 
+    /// Reads what they said meanwhile: a viewer whose pipe is full takes no more wishes.
+    func listen() {
+        // That one has ended the meter will tell; a signal is left for whoever can end the run.
+        for viewer in viewers where !Signals.isPending { try? viewer.read(within: .zero) }
+    }
+
     /// A meter beside the players of these viewers, or of all.
     func meter(of some: [Viewer]? = nil) throws(Failure) -> PlayerMeter {
         do {

@@ -50,22 +50,6 @@ struct Mishaps {
         _ = try meter.takeTouches()
     }
 
-    /// Seconds until the second player of a meter runs within `limit` ms of the first, from `start` on.
-    private func recovery(
-        _ meter: PlayerMeter,
-        since start: Instant,
-        within limit: Double = near
-    ) throws(PlayerMeter.Silent) -> Double {
-        while SystemClock.now() - start < .seconds(30) {
-            let begin = SystemClock.now()
-            let skew = try meter.skew(for: .milliseconds(250))
-            if let skew, abs(skew.milliseconds) <= limit {
-                return (begin - start).milliseconds / 1000
-            }
-        }
-        return .infinity
-    }
-
     private func late() throws(PlayerMeter.Silent) {
         let start = SystemClock.now()
         let viewer: Viewer
@@ -76,8 +60,8 @@ struct Mishaps {
         }
         let joined = SystemClock.now()
         let meter = try meter([audience.viewers[0], viewer])
-        let near = try recovery(meter, since: joined, within: 50)
-        let close = try recovery(meter, since: joined, within: 5)
+        let near = try meter.secondsUntilNear(50, since: start)
+        let close = try meter.secondsUntilNear(5, since: start)
         show("latecomer: in the room after", (joined - start).milliseconds / 1000, "s", "", 2)
         show("latecomer: within 50 ms after", near, "s", "≤ 1.5", 2)
         show("latecomer: within 5 ms after", close, "s", "≤ 3", 2)
@@ -100,7 +84,7 @@ struct Mishaps {
         rest(time)
         kill(pid_t(id), SIGCONT)
         if isWhole { victim.signal(SIGCONT) }
-        let seconds = try recovery(both, since: SystemClock.now())
+        let seconds = try both.secondsUntilNear(Self.near, since: SystemClock.now())
         show(name, seconds, "s", goal, 2)
         let touches = try others.takeTouches().max() ?? 0
         show("  commands to the others' players", Double(touches), "", "0", 0)

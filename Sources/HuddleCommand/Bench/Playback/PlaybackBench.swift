@@ -13,6 +13,8 @@ import MeshWire
 struct PlaybackBench {
     private let isJSON: Bool
     private let keepsFolder: Bool
+    /// How many watch; a latecomer is one more.
+    private let viewerCount: Int
     /// How often each thing is tried.
     private let trials: Int
     /// How long the players run beside each other.
@@ -21,8 +23,9 @@ struct PlaybackBench {
     init(_ invocation: Invocation) throws(Failure) {
         isJSON = invocation.wantsJSON
         keepsFolder = invocation.has("--keep")
+        viewerCount = try invocation.number("--nodes", in: 2...5) ?? 3
         trials = try invocation.number("--trials", in: 1...1000) ?? 10
-        duration = .seconds(try invocation.number("--seconds", in: 1...3600) ?? 20)
+        duration = .seconds(try invocation.number("--seconds", in: 1...600) ?? 20)
     }
 
     func run() throws(Failure) -> Int32 {
@@ -74,7 +77,7 @@ struct PlaybackBench {
         return film
     }
 
-    // MARK: Three viewers
+    // MARK: Side by side
 
     private func measure(
         _ words: String,
@@ -84,15 +87,17 @@ struct PlaybackBench {
     ) throws(Failure) {
         let place = "\(folder)/\(fault.isEmpty ? "near" : "far")"
         makeDirectories(place)
-        let audience = try Audience(of: 3, film: film, below: place, fault: fault)
+        let audience = try Audience(of: viewerCount, film: film, below: place, fault: fault)
         defer { audience.end() }
         let meter = try audience.meter()
         do throws(PlayerMeter.Silent) {
             try starts(audience, meter, words, isFar: !fault.isEmpty)
+            try jumps(audience, meter, words, isFar: !fault.isEmpty)
         } catch {
             throw Failure(error)
         }
         guard fault.isEmpty else { return }
+        try meterError(audience)
         try Mishaps(audience: audience) { show($0, $1, $2, $3, digits: $4) }.run()
     }
 
@@ -105,16 +110,13 @@ struct PlaybackBench {
         var (skews, sameFrames) = (FigureSamples(), 0)
         var (plays, pauses) = (FigureSamples(), FigureSamples())
         for trial in 0..<trials {
+            audience.listen()
             let viewers = audience.viewers
             let (one, other) = (trial % viewers.count, (trial + 1) % viewers.count)
-            if let time = try react(meter, viewers[one], "play", other, isPaused: false) {
-                plays.values.append(time)
-            }
+            plays.values.append(try react(meter, viewers[one], "play", other, isPaused: false))
             rest(.seconds(1))
-            if let skew = try meter.skew() { skews.values.append(skew.milliseconds) }
-            if let time = try react(meter, viewers[other], "pause", one, isPaused: true) {
-                pauses.values.append(time)
-            }
+            skews.values.append(try meter.skew()?.milliseconds ?? .infinity)
+            pauses.values.append(try react(meter, viewers[other], "pause", one, isPaused: true))
             rest(.milliseconds(300))
             let frames = try meter.frames()
             if frames[0] != nil, Set(frames).count == 1 { sameFrames += 1 }
@@ -140,7 +142,8 @@ struct PlaybackBench {
         let begin = SystemClock.now()
         let end = begin + duration
         while SystemClock.now() < end {
-            if let skew = try meter.skew() { steady.values.append(skew.milliseconds) }
+            audience.listen()
+            steady.values.append(try meter.skew()?.milliseconds ?? .infinity)
         }
         show("skew while running\(words), p95", steady.percentile(95), "ms", goal)
         show("skew while running\(words), most", steady.percentile(100), "ms", "≤ 15")
@@ -157,31 +160,39 @@ struct PlaybackBench {
         )
         let cores = share / Double(audience.viewers.count) * 100
         show("own processor time while running\(words)", cores, "% of a core", "≤ 2")
-        try jumps(audience, meter, words)
+    }
+
+    /// What the meter sees between a player and itself.
+    private func meterError(_ audience: Audience) throws(Failure) {
+        let meter = try audience.meter(of: [audience.viewers[0], audience.viewers[0]])
+        do {
+            let skew = try meter.skew()?.milliseconds
+            show("a player beside itself, by the meter", skew ?? .infinity, "ms", "", digits: 2)
+        } catch {
+            throw Failure(error)
+        }
     }
 
     /// Seconds from a wish to be elsewhere until all run there side by side.
     private func jumps(
         _ audience: Audience,
         _ meter: PlayerMeter,
-        _ words: String
+        _ words: String,
+        isFar: Bool
     ) throws(PlayerMeter.Silent) {
-        var times = FigureSamples()
-        for trial in 0..<min(trials, 10) {
+        var (reactions, times) = (FigureSamples(), FigureSamples())
+        for trial in 0..<min(trials, 20) {
             _ = try meter.takeTouches()
             let start = SystemClock.now()
-            audience.viewers[trial % audience.viewers.count].say("seek \(300 + trial * 40)")
-            guard try meter.awaitSeek(of: 0, within: .seconds(5)) != nil,
-                try meter.awaitPause(false, of: 0, within: .seconds(5)) != nil
-            else { continue }
-            while SystemClock.now() - start < .seconds(10) {
-                let begin = SystemClock.now()
-                if let skew = try meter.skew(for: .milliseconds(250)), skew <= .milliseconds(20) {
-                    times.values.append((begin - start).milliseconds / 1000)
-                    break
-                }
-            }
+            audience.viewers[trial % audience.viewers.count].say("seek \(300 + trial * 20)")
+            let other = (trial + 1) % audience.viewers.count
+            let moved = try meter.awaitSeek(of: other, within: .seconds(5))
+            reactions.values.append(moved.map { ($0 - start).milliseconds } ?? .infinity)
+            _ = try meter.awaitPause(false, of: other, within: .seconds(5))
+            times.values.append(try meter.secondsUntilNear(20, since: start))
         }
+        let goal = isFar ? "" : "≤ 40"
+        show("another's player seeks after\(words), p95", reactions.percentile(95), "ms", goal)
         show(
             "elsewhere in the film, together again after\(words), p95",
             times.percentile(95),
@@ -191,20 +202,20 @@ struct PlaybackBench {
         )
     }
 
-    /// Milliseconds from one viewer's wish to what another's player does.
+    /// Milliseconds from one viewer's wish to what another's player does; infinite if it does not.
     private func react(
         _ meter: PlayerMeter,
         _ viewer: Viewer,
         _ wish: String,
         _ other: Int,
         isPaused: Bool
-    ) throws(PlayerMeter.Silent) -> Double? {
+    ) throws(PlayerMeter.Silent) -> Double {
         _ = try meter.takeTouches()
         let start = SystemClock.now()
         viewer.say(wish)
         return try meter.awaitPause(isPaused, of: other, within: .seconds(5)).map {
             ($0 - start).milliseconds
-        }
+        } ?? .infinity
     }
 
     // MARK: Four viewers
@@ -219,6 +230,7 @@ struct PlaybackBench {
         var chance = SeededGenerator(seed: 1)
         do throws(PlayerMeter.Silent) {
             for _ in 0..<trials * 4 {
+                audience.listen()
                 for viewer in audience.viewers {
                     viewer.say(chance.next() % 2 == 0 ? "play" : "pause")
                     rest(.microseconds(Int64(chance.next() % 12_500)))
@@ -228,14 +240,21 @@ struct PlaybackBench {
                 if Set(states).count == 1 { agreed += 1 }
                 _ = try meter.takeTouches()
                 rest(.milliseconds(300))
-                if try meter.takeTouches().max() == 0 { quiet += 1 }
+                // A late start is made good by a change of speed, which is no answer to a key.
+                if try meter.takeTouches(countingSpeeds: false).max() == 0 { quiet += 1 }
             }
         } catch {
             throw Failure(error)
         }
         let total = "of \(trials * 4)"
         show("four press at once: agreed after 300 ms", Double(agreed), total, "all", digits: 0)
-        show("four press at once: quiet from then on", Double(quiet), total, "all", digits: 0)
+        show(
+            "four press at once: no start, stop or seek later",
+            Double(quiet),
+            total,
+            "all",
+            digits: 0
+        )
     }
 
     private func show(
@@ -254,6 +273,19 @@ struct PlaybackBench {
             digits: digits
         )
         .show(asJSON: isJSON)
+    }
+}
+
+extension PlayerMeter {
+    /// Seconds from `start` until the players run within `limit` ms of each other; infinite after half a minute.
+    func secondsUntilNear(_ limit: Double, since start: Instant) throws(Silent) -> Double {
+        while SystemClock.now() - start < .seconds(30) {
+            let begin = SystemClock.now()
+            if let skew = try skew(for: .milliseconds(250)), skew.milliseconds <= limit {
+                return (begin - start).milliseconds / 1000
+            }
+        }
+        return .infinity
     }
 }
 
