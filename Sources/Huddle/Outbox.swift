@@ -27,23 +27,21 @@ final class Outbox: Sendable {
 
     /// Takes messages, if there is room; `isFirst` if the node must be told to take them.
     func post(_ message: OutboundMessage) -> (isPosted: Bool, isFirst: Bool) {
-        let cost = message.postingCost
+        let alone = message.postingCost
         return state.withLock { state in
+            let last = state.posted.count - 1
+            let isAlike = last >= 0 && state.posted[last].isAlike(message)
+            let cost = isAlike ? alone - message.requestCost : alone
             guard state.cost + cost <= Self.limit, state.open.contains(message.session) else {
                 return (false, false)
             }
             state.cost += cost
-            guard let last = state.posted.indices.last else {
-                state.posted.append(message)
-                return (true, true)
-            }
-            if state.posted[last].isAlike(message) {
+            if isAlike {
                 state.posted[last].payloads += message.payloads
-                state.cost -= message.requestCost
             } else {
                 state.posted.append(message)
             }
-            return (true, false)
+            return (true, last < 0)
         }
     }
 

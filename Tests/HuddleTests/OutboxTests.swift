@@ -39,15 +39,18 @@ struct OutboxTests {
         outbox.open(session)
         var fast = message(6)
         fast.lane = .fast
+        var keyed = fast
+        keyed.key = 1
         var urgent = message(8)
         urgent.priority = .high
         for message in [
-            message(1), message(2), message(3, on: "y"), message(4), message(5), fast, fast, urgent,
+            message(1), message(2), message(3, on: "y"), message(4), message(5), fast, fast, keyed,
+            keyed, urgent,
         ] {
             #expect(outbox.post(message).isPosted)
         }
         let taken = outbox.take().map(\.payloads)
-        #expect(taken == [[[1], [2]], [[3]], [[4], [5]], [[6]], [[6]], [[8]]])
+        #expect(taken == [[[1], [2]], [[3]], [[4], [5]], [[6], [6]], [[6]], [[6]], [[8]]])
         #expect(outbox.take().isEmpty)
     }
 
@@ -66,13 +69,19 @@ struct OutboxTests {
         #expect(outbox.post(message(1, bytes: 0)).isPosted)
     }
 
-    @Test("of messages that are dropped if they wait, fewer go in advance")
-    func fast() {
+    @Test(
+        "of messages that are dropped if they wait, no more go in advance than lane and reader hold",
+        arguments: [(1, 0, 256), (0, 0, 1021), (0, 600, 226)]
+    )
+    func fast(key: UInt64, bytes: Int, count: Int) {
         let outbox = Outbox()
         outbox.open(session)
-        var message = message(1, bytes: 0)
-        message.lane = .fast
-        for _ in 0..<256 { #expect(outbox.post(message).isPosted) }
-        #expect(!outbox.post(message).isPosted)
+        var message = message(1, bytes: bytes)
+        (message.lane, message.key) = (.fast, key)
+        // What is accepted gives back all that it took.
+        for _ in 0..<2 {
+            #expect((0..<2000).count { _ in outbox.post(message).isPosted } == count)
+            for taken in outbox.take() { outbox.accepted(cost: taken.postingCost) }
+        }
     }
 }

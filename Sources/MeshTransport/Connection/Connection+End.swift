@@ -50,6 +50,7 @@ extension Connection {
         fastReassembly = FastReassembly()
         for index in spaces.indices {
             spaces[index].sent.removeAll()
+            spaces[index].frames = SentFrames()
             spaces[index].inFlightCount = 0
             spaces[index].lossTime = nil
         }

@@ -68,7 +68,14 @@ extension Connection {
         case .tooManyPieces: throw .fragments(header.channel)
         case .grew(let count, let whole):
             fit(total, index)
-            try charge(count, index)
+            do {
+                try charge(count, index)
+            } catch {
+                // Nothing is kept beyond a window.
+                incoming[index].slots[sequence] = nil
+                heldSlots -= 1
+                throw error
+            }
             guard let whole else { return }
             if header.isUnordered, sequence != incoming[index].next {
                 guard incoming[index].isOpen else { return incoming[index].early.append(sequence) }
