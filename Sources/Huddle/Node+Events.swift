@@ -234,7 +234,6 @@ extension Node {
         known.append(address)
         // A roaming node changes its address now and then; old ones are of no use.
         addresses[node] = known.suffix(8)
-        rememberCompany(at: address)
     }
 
     private static func words(_ reason: BurnReason) -> String {

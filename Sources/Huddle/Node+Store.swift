@@ -30,14 +30,6 @@ extension Node {
         }
     }
 
-    /// Notes where somebody of the room was, for the way back.
-    func rememberCompany(at address: SocketAddress) {
-        guard var record, !record.addresses.contains(address) else { return }
-        // The newest first: the file holds some of them.
-        record.addresses = [address] + record.addresses.prefix(7)
-        keep(record)
-    }
-
     /// Whether nobody else was ever in this room, as far as this node knows.
     package var wasAlwaysAlone: Bool { record?.addresses.isEmpty ?? true }
 

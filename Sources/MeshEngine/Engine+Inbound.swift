@@ -36,6 +36,8 @@ extension Engine {
             switch event {
             case .connected(let connection):
                 connected(connection, now: now)
+                // The first company is stored at once: a room that had any is not left unasked.
+                if membership.record?.addresses.isEmpty == true { recordAddresses() }
             case .disconnected(let peer, let incarnation, let reason):
                 disconnected(peer, incarnation: incarnation, reason: reason, now: now)
             case .granted(let secret, let peer):

@@ -91,18 +91,22 @@ struct Upkeep: Sendable {
 }
 
 extension Engine {
+    /// Has it stored where the others are, for the way back.
+    mutating func recordAddresses() {
+        guard case .member(var record) = membership else { return }
+        // Who is gone may come back: its address is worth keeping behind those of today.
+        let present = links.map(\.address)
+        let former = record.addresses.filter { !present.contains($0) }
+        record.addresses = Array((present + former).prefix(Limits.members))
+        membership = .member(record)
+        events.append(.roomRecord(record))
+    }
+
     mutating func advanceUpkeep(to now: Instant) {
         if let due = upkeep.directoryDue, due <= now {
             upkeep.directoryTold()
             tellDirectory(now: now)
-            if case .member(var record) = membership {
-                // Who is gone may come back: its address is worth keeping behind those of today.
-                let present = links.map(\.address)
-                let former = record.addresses.filter { !present.contains($0) }
-                record.addresses = Array((present + former).prefix(Limits.members))
-                membership = .member(record)
-                events.append(.roomRecord(record))
-            }
+            recordAddresses()
         }
         let expired = upkeep.takeExpired(now: now, spacing: .seconds(2))
         // Only the leader's word removes somebody; the others keep count in case they must lead.

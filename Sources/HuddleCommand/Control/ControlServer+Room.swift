@@ -53,9 +53,9 @@ extension ControlServer {
         }
     }
 
-    /// Leaves the room that `huddle up` just made and nobody used, so that a guest need not; its name.
+    /// Leaves the room that `huddle up` made by itself and nobody used, so that a guest need not; its name.
     ///
-    /// A room that was resumed, that somebody entered or was invited to, or that holds a value, is
+    /// A room that somebody ever entered, that has an open invitation, or that holds a value, is
     /// never left unasked.
     private func leaveUnusedRoom() async -> String? {
         guard let made = unusedRoom, let room = await node.room, room.name == made,
