@@ -120,6 +120,33 @@ struct WatchTests {
         for player in players { #expect(kill(pid_t(player), 0) != 0, "mpv \(player) is left") }
     }
 
+    @Test("lines that come before the film is open count; the end of one that is too long does not")
+    func earlyLines() throws {
+        let place = try Home()
+        defer { place.remove() }
+        let film = try makeFilm(in: place.folder)
+        let ada = try Viewer("ada", film)
+        defer { ada.end() }
+        for line in ["seek 10", String(repeating: "x", count: 8184) + "quit", "play"] {
+            ada.process.say(line)
+        }
+        let status = try ada.await("status") { $0["phase"]?.text == "running" }
+        #expect(status["position"]?.double ?? 0 > 9)
+        #expect(ada.process.errorLine()?.contains("4096 bytes") == true)
+    }
+
+    @Test("a copy that is shifted back is played to its own end") func shiftedEnd() throws {
+        let place = try Home()
+        defer { place.remove() }
+        let film = try makeFilm(in: place.folder)
+        let ada = try Viewer("ada", film)
+        defer { ada.end() }
+        let ben = try Viewer("ben", film, "--offset=-5", join: ada.await("invite")["link"]?.text)
+        defer { ben.end() }
+        for line in ["seek 59", "play"] { ben.process.say(line) }
+        _ = try ben.await("status") { $0["position"]?.double ?? 0 > 63 }
+    }
+
     @Test("what nobody can play is passed over, and the same film twice is two films")
     func list() throws {
         let place = try Home()

@@ -41,6 +41,7 @@ struct WatchWordsTests {
                 .key(.skip(seconds: 5)), .key(.skip(seconds: 60)),
             ]
         )
+        #expect(keys.read([0x1b]) + keys.read([0x20]) == [.key(.playPause)])
         #expect(keys.read([0xff, 0x7f]) == [.key(.normalRate)])
     }
 

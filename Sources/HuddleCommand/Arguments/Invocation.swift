@@ -131,8 +131,10 @@ extension Invocation {
         }
         guard operands.count <= command.operandCount.upperBound else {
             let first = operands[command.operandCount.upperBound]
+            let most = command.operandCount.upperBound
+            let limit = command.operands.hasSuffix("...") ? "\(most) at most" : "nothing more"
             throw .usage(
-                "'huddle \(command.name)' takes nothing more: '\(first)'",
+                "'huddle \(command.name)' takes \(limit): '\(first)'",
                 hint: command.name == "chat" ? "put the text in quotation marks" : nil,
                 command: command.name
             )

@@ -1,3 +1,4 @@
+import Glibc
 import Huddle
 import HuddleMedia
 
@@ -13,7 +14,7 @@ final class WatchInput: Sendable {
         restore = isJSON ? nil : takeSingleKeys()
         let hasKeys = restore != nil
         // A terminal that belongs to another program just now is not ours to read.
-        guard hasKeys || !Terminal.isInteractive else { return }
+        guard !Terminal.isInteractive || tcgetpgrp(0) == getpgrp() else { return }
         onThread {
             if hasKeys { Self.readKeys(into: mailbox) } else { Self.readLines(into: mailbox) }
         }
@@ -31,24 +32,31 @@ final class WatchInput: Sendable {
 
     private static func readLines(into mailbox: Mailbox<WatchWish>) {
         var typed: [UInt8] = []
-        while let bytes = readSome(0), !bytes.isEmpty {
-            typed += bytes
-            while let end = typed.firstIndex(of: UInt8(ascii: "\n")) {
-                let line = String(decoding: typed[..<end], as: UTF8.self).trimmed
-                typed.removeSubrange(...end)
-                if let wish = WatchWish(line: line) {
-                    mailbox.send(wish)
-                } else if !line.isEmpty {
-                    Terminal.log(
-                        "huddle: '\(line.printable)' is none of play, pause, seek SECONDS, "
-                            + "rate FACTOR (0.0625 to 16), next, previous, invite, quit"
-                    )
-                }
-            }
-            if typed.count > 4096 {
-                Terminal.log("huddle: a line of so many bytes is no command")
-                typed = []
+        func endLine() {
+            defer { typed = [] }
+            let line = String(decoding: typed, as: UTF8.self).trimmed
+            if typed.count > lineLimit {
+                Terminal.log("huddle: a line of more than \(lineLimit) bytes is no command")
+            } else if let wish = WatchWish(line: line) {
+                mailbox.send(wish)
+            } else if !line.isEmpty {
+                Terminal.log(
+                    "huddle: '\(line.printable)' is none of play, pause, seek SECONDS, "
+                        + "rate FACTOR (0.0625 to 16), next, previous, invite, quit"
+                )
             }
         }
+        while let bytes = readSome(0), !bytes.isEmpty {
+            for byte in bytes {
+                if byte == UInt8(ascii: "\n") {
+                    endLine()
+                } else if typed.count <= lineLimit {
+                    typed.append(byte)
+                }
+            }
+        }
+        endLine()
     }
+
+    private static let lineLimit = 4096
 }

@@ -49,6 +49,8 @@ struct TerminalKeys {
     mutating func read(_ bytes: [UInt8]) -> [WatchWish] {
         var wishes: [WatchWish] = []
         for byte in bytes {
+            // Escape by itself was a key that means nothing.
+            if rest == [0x1b], !"[O".utf8.contains(byte) { rest = [] }
             rest.append(byte)
             if rest == [0x1b] || rest == Array("\u{1b}[".utf8) || rest == Array("\u{1b}O".utf8) {
                 continue

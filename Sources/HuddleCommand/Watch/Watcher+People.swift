@@ -96,7 +96,10 @@ extension Watcher {
             ? "\(clock(state.position)) / \(clock(state.duration))"
             : clock(state.position)
         let phase = phase(view.timeline)
+        let own = view.state.seat(of: view.participant).map { condition($0, view) } ?? "loading"
         var parts = [isSeeing ? "\(phase.sign) \(position)" : "✗"]
+        if isSeeing, own != "ready" { parts.append("you: \(own)") }
+        if state.isOutOfStep { parts.append("out of step") }
         if let rate = view.timeline?.rate, rate != Timeline.normalRate { parts.append(speed(rate)) }
         let members = view.state.seats.filter {
             $0.participant != view.participant && view.present.contains($0.participant)
@@ -119,6 +122,7 @@ extension Watcher {
                 .text("participant", "\(view.participant)"),
                 JSON.Member("isLeader", .bool(leader == place.node.id)),
                 .text("phase", phase.word),
+                .text("state", own),
                 JSON.Member("position", .number(seconds(state.position))),
                 JSON.Member("duration", .number(seconds(state.duration))),
                 JSON.Member("errorMilliseconds", state.error.map(JSON.milliseconds) ?? .null),

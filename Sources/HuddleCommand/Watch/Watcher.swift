@@ -28,6 +28,8 @@ final class Watcher {
     /// What the player has on, as the session calls it.
     private var loaded: ItemID?
     private var isSettled = false
+    /// Whether nothing is known yet of the first film.
+    private var isOpening = true
     /// The rate that was asked for last, and when.
     private var lastRate: (rate: Int32, at: Instant)?
     /// The entry that this person went to and the view does not show yet.
@@ -93,7 +95,7 @@ final class Watcher {
             Task { await followViews() }, Task { await followPlayer() },
             Task { await followPeople() }, Task { await followRoom() },
             Task { await followDesktop() },
-            Task { for await wish in input.wishes { await take(wish) } },
+            Task { await follow(input) },
             Task { await tick() },
         ]
         let code = await ending.wait()
@@ -140,7 +142,12 @@ final class Watcher {
         let others = view.state.seats.map(\.participant).filter {
             $0 != view.participant && view.present.contains($0)
         }
-        guard others.isEmpty, let first = programme.entries.first else { return }
+        guard others.isEmpty, let first = programme.entries.first else {
+            if programme.items.count > max(view.state.playlist.count, 1) {
+                announce("the others' list is played; your further files are not in it")
+            }
+            return
+        }
         for entry in view.state.playlist { await submit(.dequeue(entry.id)) }
         await submit(.enqueue(programme.entries, after: nil))
         await submit(
@@ -165,6 +172,7 @@ final class Watcher {
         guard let index = programme.index(for: item, in: view.state) else {
             let title = view.state.playlist.first { $0.item == item }?.card.title ?? ""
             host.unload()
+            isOpening = false
             return announce(
                 "the others watch \(title.isEmpty ? "a film" : title); none of your files goes with it"
             )
@@ -197,6 +205,19 @@ final class Watcher {
 
     // MARK: What the person wants
 
+    /// What is wanted before the first film is open waits for it, 10 s at most: there is nothing to move yet.
+    private func follow(_ input: WatchInput) async {
+        let patience = SystemClock.now() + .seconds(10)
+        for await wish in input.wishes {
+            while isOpening, SystemClock.now() < patience, !Task.isCancelled,
+                wish != .key(.quit), wish != .request(.quit)
+            {
+                await host.loop.sleep(for: .milliseconds(20))
+            }
+            await take(wish)
+        }
+    }
+
     func take(_ wish: WatchWish) async {
         switch wish {
         case .request(let request): await take(request)
@@ -213,6 +234,8 @@ final class Watcher {
 
     func take(_ request: MediaRequest) async {
         switch request {
+        case .play where !hasCopy, .pause where !hasCopy, .playPause where !hasCopy:
+            announce("only who has this film can start or stop it")
         case .play: host.play()
         case .pause: host.pause()
         case .playPause: isRunning ? host.pause() : host.play()
@@ -235,6 +258,11 @@ final class Watcher {
         return view?.timeline?.rate ?? Timeline.normalRate
     }
 
+    private var hasCopy: Bool {
+        guard let state = view?.state, let item = state.current else { return false }
+        return programme.index(for: item, in: state) != nil
+    }
+
     private var isRunning: Bool {
         // What cannot be seen runs for the others alone; who wants to play it has it opened once more.
         guard isSeeing else { return false }
@@ -242,6 +270,7 @@ final class Watcher {
     }
 
     private func move(to itemTime: Int64) {
+        guard !host.current.isStream else { return announce("nobody can move in this stream") }
         let end = host.current.duration
         seeks.want(min(max(itemTime, 0), end > 0 ? end : .max))
         moveOn()
@@ -293,22 +322,35 @@ final class Watcher {
     // MARK: The player
 
     private func followPlayer() async {
+        var stage = PlayerState.Stage.empty
         for await event in host.events {
             switch event {
             case .key(let key): await take(.key(key))
             case .refused(let error): announce(error.description)
             case .state(let state):
-                if case .failed(let error) = state.stage, failure != error {
-                    screen.note(error.description, style: .red)
-                    let next = entry(1) == nil ? "" : "; if nobody can play it, the next one comes"
-                    screen.say(Style.dim("space opens it once more\(next)"))
-                }
-                failure = if case .failed(let error) = state.stage { error } else { nil }
+                if state.stage != stage { entered(state) }
+                stage = state.stage
             }
         }
     }
 
-    private var failure: PlayerError?
+    /// Says what a person has to know of an item that is open now, or will not be.
+    private func entered(_ state: PlayerState) {
+        switch state.stage {
+        case .empty, .loading: return
+        case .shown:
+            guard state.isStream else { break }
+            announce(
+                "this is live, or its server sends no parts (Range): all start and stop together, "
+                    + "but who comes late stays behind; a copy on each machine keeps all in step"
+            )
+        case .failed(let error):
+            screen.note(error.description, style: .red)
+            let next = entry(1) == nil ? "" : "; if nobody can play it, the next one comes"
+            screen.say(Style.dim("space opens it once more\(next)"))
+        }
+        isOpening = false
+    }
 
     /// Whether there is a film here, or about to be.
     var isSeeing: Bool {
@@ -339,6 +381,9 @@ final class Watcher {
 }
 
 extension PlayerState {
+    /// Whether what is on can only be played as it comes.
+    fileprivate var isStream: Bool { stage == .shown && !isSeekable }
+
     /// What a player does by itself as it comes to a session.
     fileprivate var standing: Coordinator.Standing {
         Coordinator.Standing(itemTime: position, rate: isRunning ? Timeline.normalRate : nil)

@@ -339,8 +339,8 @@ package actor PlayerHost {
         case .loaded(let duration, let frame, let isSeekable):
             state.duration = duration > 0 ? follower.settings.common(duration) : 0
             (state.frame, state.isSeekable) = (frame, isSeekable)
-            guard card.duration != duration else { return }
-            card.duration = duration
+            guard card.duration != state.duration else { return }
+            card.duration = state.duration
             link.tell { [card] in $0.describe(card) }
         case .restarted:
             state.stage = .shown
