@@ -87,6 +87,33 @@ struct JournalTests {
         await pair.stop()
     }
 
+    @Test("loads that begin as the last chunk comes end too") func lastMoment()
+        async throws
+    {
+        let pair = try await Pair()
+        var changes = await pair.yours.journal.changes.makeAsyncIterator()
+        for round in 0..<15 {
+            let upload = pair.mine.journal.add(.bytes(Self.bytes(10_000 + round)))
+            let added = try await upload.value
+            while let change = await changes.next(), change != .added(added) {}
+            var loads: [Transfer<Content>] = []
+            // Some are on their way into the node in each of its turns.
+            let node = pair.yours.node
+            while await !node.holds(added.content), loads.count < 400 {
+                loads.append(pair.yours.journal.load(added))
+            }
+            for load in loads {
+                let content = try await withTaskCancellationHandler {
+                    try await load.value
+                } onCancel: {
+                    load.cancel()
+                }
+                #expect(content.id == added.content)
+            }
+        }
+        await pair.stop()
+    }
+
     @Test("one's own is there at once, and stays readable when it is removed") func own()
         async throws
     {
@@ -244,5 +271,11 @@ struct JournalTests {
         try await pair.mine.journal.remove(second)
         #expect(await pair.anna.keepsNothing)
         await pair.stop()
+    }
+}
+
+extension Node {
+    fileprivate func holds(_ content: ContentID) -> Bool {
+        contents.exchange.holding(content) == .all
     }
 }

@@ -163,16 +163,19 @@ extension Node {
 
     // MARK: Who waits
 
-    func report(_ content: ContentID) {
+    private func report(_ content: ContentID) {
         for load in contents.loads where load.content == content { report(load) }
     }
 
-    private func report(_ load: ContentKeeper.Load) {
+    func report(_ load: ContentKeeper.Load) {
         let phase = load.lonelySince == nil ? TransferProgress.Phase.fetching : .blocked
         load.reporter.report(progress(of: load.content, phase))
     }
 
-    func progress(of content: ContentID, _ phase: TransferProgress.Phase) -> TransferProgress {
+    private func progress(
+        of content: ContentID,
+        _ phase: TransferProgress.Phase
+    ) -> TransferProgress {
         let total = contents.index.sizes(of: content).maximum
         let verified = UInt64(contents.exchange.progress(of: content)?.verified ?? 0)
         let isHeld = contents.exchange.holding(content) == .all

@@ -308,51 +308,49 @@ extension Node {
         in session: SessionID,
         _ reporter: TransferReporter
     ) async -> Result<Content, JournalError> {
-        do throws(JournalError) {
-            try requireParticipant(of: session)
-        } catch {
-            return .failure(error)
-        }
-        guard engine.room?.session(session)?.attachment(attachment) != nil else {
-            return .failure(.removed)
-        }
-        useJournal(of: session)
-        if contents.exchange.holding(content) == .all {
-            guard let file = contents.files[content] else { return .failure(.removed) }
-            reporter.report(progress(of: content, .fetching))
-            let opened = await Self.open(content, file)
-            guard case .success(let found) = opened, let size, found.size != size else {
-                return opened
-            }
-            return .failure(.badManifest)
-        }
-        contents.failures[content] = nil
         let number = contents.takeNumber()
         let result = await withTaskCancellationHandler {
             await withCheckedContinuation {
                 (continuation: CheckedContinuation<Result<Content, JournalError>, Never>) in
-                guard !Task.isCancelled else {
-                    return continuation.resume(returning: .failure(.cancelled))
-                }
-                contents.loads.append(
-                    ContentKeeper.Load(
-                        number: number,
-                        content: content,
-                        session: session,
-                        reporter: reporter,
-                        continuation: continuation,
-                        lonelySince: nil
-                    )
+                let load = ContentKeeper.Load(
+                    number: number,
+                    content: content,
+                    session: session,
+                    reporter: reporter,
+                    continuation: continuation,
+                    lonelySince: nil
                 )
-                fetch(content, isUrgent: true)
-                settleContents()
-                report(content)
+                do throws(JournalError) {
+                    try begin(load, of: attachment)
+                } catch {
+                    continuation.resume(returning: .failure(error))
+                }
             }
         } onCancel: {
             Task { await self.cancelLoad(number) }
         }
         guard case .success(let found) = result, let size, found.size != size else { return result }
         return .failure(.badManifest)
+    }
+
+    /// Looks how things stand and begins to wait, in one step: across an `await` the last chunk may come.
+    private func begin(_ load: ContentKeeper.Load, of attachment: AttachmentID) throws(JournalError)
+    {
+        try requireParticipant(of: load.session)
+        guard engine.room?.session(load.session)?.attachment(attachment) != nil else {
+            throw .removed
+        }
+        guard !Task.isCancelled else { throw .cancelled }
+        useJournal(of: load.session)
+        let content = load.content
+        let isHeld = contents.exchange.holding(content) == .all
+        guard !isHeld || contents.files[content] != nil else { throw .removed }
+        contents.loads.append(load)
+        guard !isHeld else { return finishLoads(of: content) }
+        contents.failures[content] = nil
+        fetch(content, isUrgent: true)
+        settleContents()
+        report(load)
     }
 
     private func cancelLoad(_ number: UInt64) {
@@ -362,12 +360,17 @@ extension Node {
 
     /// Waits until so many other nodes hold all of a content.
     func waitForHolders(of content: ContentID, count: Int) async throws(JournalError) {
-        guard contents.exchange.holders(of: content).count < count else { return }
-        guard contents.exchange.holding(content) == .all else { throw .removed }
         let number = contents.takeNumber()
         let error = await withTaskCancellationHandler {
             await withCheckedContinuation {
                 (continuation: CheckedContinuation<JournalError?, Never>) in
+                // Asked here, with no `await` between the answer and the wait.
+                guard contents.exchange.holders(of: content).count < count else {
+                    return continuation.resume(returning: nil)
+                }
+                guard contents.exchange.holding(content) == .all else {
+                    return continuation.resume(returning: .removed)
+                }
                 guard !Task.isCancelled else { return continuation.resume(returning: .cancelled) }
                 contents.holderWaits.append(
                     ContentKeeper.HolderWait(
