@@ -6,43 +6,7 @@ import Testing
 
 @Suite("Connections through one bottleneck — 20-transport §5, §8")
 struct FlowTests {
-    /// A link, with all that the tests change.
-    struct Cell: CustomTestStringConvertible, Sendable {
-        var megabits: Double
-        var roundTrip: Double
-        /// The buffer in products of rate and round trip.
-        var buffer: Double
-        var loss = 0.0
-
-        var testDescription: String {
-            "\(megabits) Mbit/s, \(roundTrip * 1000) ms, \(buffer) BDP, \(loss * 100) %"
-        }
-
-        var path: LinkConditions {
-            var path = LinkConditions()
-            path.delay = .nanoseconds(Int64(roundTrip * 5e8))
-            path.mtuBytes = 1472
-            if loss > 0 { path.loss = .independent(loss) }
-            return path
-        }
-
-        var queueBytes: Int { max(Int(buffer * megabits * 125_000 * roundTrip), 15_000) }
-
-        /// Bytes of messages a second at best, each packet with some 60 bytes around them.
-        var capacity: Double { megabits * 125_000 * (1 - loss) * 1426 / 1500 }
-
-        func run(_ flows: [FlowRun.Plan], seed: UInt64 = 1) -> FlowRun {
-            FlowRun(
-                seed: seed,
-                rateBitsPerSecond: Int64(megabits * 1e6),
-                queue: .bytes(queueBytes),
-                path: path,
-                flows: flows
-            )
-        }
-
-        var bulk: FlowRun { run([FlowRun.Plan(.bulk(messageBytes: 16 << 10))]) }
-    }
+    typealias Cell = FlowLink
 
     private func delivered(_ run: FlowRun) -> Double {
         run.figures.reduce(0) { $0 + Double($1.deliveredBytes) }
@@ -61,17 +25,24 @@ struct FlowTests {
     )
     func utilisation(cell: Cell) {
         var run = cell.bulk
-        run.run(until: .seconds(4))
-        _ = run.takeQueue()
-        let before = delivered(run)
-        run.run(until: .seconds(10))
-        let share = (delivered(run) - before) / 6 / cell.capacity
-        #expect(share >= 0.95, "\(share)")
-        let queue = run.takeQueue().mean
-        // A quarter of a round trip or 5 ms, and two packets on the wire.
-        let bar = max(cell.roundTrip / 4, 0.005) + 2 * 1500 * 8 / (cell.megabits * 1e6)
+        let (rates, queue) = run.measure(from: 4, to: 10)
+        #expect(rates[0] >= 0.95 * cell.capacity)
         // From 10 % on the chapter's own simulation missed it too.
-        #expect(queue < .nanoseconds(Int64(bar * (cell.loss >= 0.1 ? 1.3 : 1) * 1e9)), "\(queue)")
+        #expect(queue < cell.queueBar * (cell.loss >= 0.1 ? 1.3 : 1))
+    }
+
+    @Test(
+        "on a long link that loses packets neither the receiver's window nor the sender's queue is the limit",
+        arguments: [
+            Cell(megabits: 100, roundTrip: 0.1, buffer: 1, loss: 0.2),
+            Cell(megabits: 100, roundTrip: 0.28, buffer: 1, loss: 0.05),
+        ]
+    )
+    func longAndLossy(cell: Cell) {
+        var run = cell.bulk
+        let rates = run.measure(from: 50 * cell.roundTrip, to: 150 * cell.roundTrip).rates
+        // With windows made for a link without losses it was half.
+        #expect(rates[0] >= 0.9 * cell.capacity)
     }
 
     @Test("a buffer of ten packets beside losses: they are told apart, and nothing runs away")
@@ -112,15 +83,9 @@ struct FlowTests {
                 FlowRun.Plan(.bulk(messageBytes: 16 << 10), start: .seconds(flow * later))
             }
         )
-        run.run(until: .seconds(15))
-        let before = run.figures.map { Double($0.deliveredBytes) }
-        run.run(until: .seconds(25))
-        let rates = zip(run.figures, before).map { Double($0.0.deliveredBytes) - $0.1 }
-        let sum = rates.reduce(0, +)
-        let squares = rates.reduce(0) { $0 + $1 * $1 }
-        let fairness = sum * sum / (2 * squares)
-        #expect(fairness >= 0.95, "\(fairness)")
-        #expect(sum / 10 >= 0.95 * cell.capacity)
+        let rates = run.measure(from: 15, to: 25).rates
+        #expect(FlowRun.fairness(of: rates) >= 0.95)
+        #expect(rates.reduce(0, +) >= 0.95 * cell.capacity)
     }
 
     @Test(

@@ -326,7 +326,8 @@ struct ConnectionHostileTests {
             }
             pair.run(for: .milliseconds(100))
         }
-        #expect(pair.left.statistics.queuedBytes <= 4 << 20)
+        // What waits, and what the peer's window let begin.
+        #expect(pair.left.statistics.queuedBytes <= 4 << 20 + 256 << 10)
         pair.left.abandon()
         pair.run(for: .milliseconds(1))
         #expect(pair.outcomes(.left).values.allSatisfy { $0 == .peerLost })

@@ -334,6 +334,8 @@ let commandTable: [CommandSpecification] = [
                 + "the same run.",
             "thin, lossy: a thin stream and a bulk transfer over links that lose packets, in virtual time; the "
                 + "same everywhere.",
+            "grid: the congestion controller on 160 links, among its own and beside CUBIC, in virtual time; "
+                + "takes minutes.",
             "handshake, memory, fanout: ends of the transport on loopback: the time to the first byte, what "
                 + "an end of a connection holds, one message to 2, 8, 32 and 63 peers.",
             "tcp: a bulk transfer over a slow link of 20 ms made of network namespaces, alone, beside TCP CUBIC, "

@@ -5,7 +5,7 @@ enum BenchCommand {
     /// What can be measured.
     static let verbs = [
         "failover", "coding", "activities", "bulk", "messages", "fast", "ping", "thin", "lossy",
-        "handshake", "memory", "fanout", "tcp", "soak", "playback",
+        "grid", "handshake", "memory", "fanout", "tcp", "soak", "playback",
     ]
 
     @MainActor
@@ -42,6 +42,7 @@ enum BenchCommand {
         let seconds = given ?? (verb == "soak" ? 600 : verb == "tcp" ? 20 : 3)
         let rate = try invocation.number("--rate", in: 1...1000)
         return switch verb {
+        case "grid": GridBench(isJSON: invocation.wantsJSON).run()
         case "thin": LinkBench.thin(asJSON: invocation.wantsJSON)
         case "bulk", "lossy", "messages", "fast", "ping":
             try await TransportBench(

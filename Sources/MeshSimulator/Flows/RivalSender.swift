@@ -80,7 +80,8 @@ struct RivalSender: Sendable {
         guard let deadline, deadline <= now else { return }
         inFlight.removeAll()
         threshold = max(window * Self.beta, 2)
-        window = 1
+        // A segment alone is never answered here: the model has no delayed acknowledgment.
+        window = 2
         recovery = nil
         began = nil
     }

@@ -240,6 +240,7 @@ extension Connection {
         guard fits || byteCount + 40 > draft.end - draft.start, room > Self.fragmentMinimum || fits
         else { return false }
         guard let message = outgoing[index].unsent.popFirst() else { return false }
+        outgoing[index].queuedCost -= message.cost
         outgoing[index].sent.append(message)
         outstanding += 1
         reservedBytes += byteCount

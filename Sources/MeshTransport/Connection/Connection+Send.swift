@@ -172,7 +172,6 @@ extension Connection {
         _ outcome: SendOutcome
     ) {
         guard let message = outgoing[index].sent[place]?.end(state) else { return }
-        outgoing[index].queuedCost -= message.cost
         queuedCost -= message.cost
         let token = SendToken(channel: outgoing[index].number, number: message.token)
         report(token, outcome, wanted: message.reportsOutcome)

@@ -111,6 +111,7 @@ extension Connection {
             incoming[index].window.isUpdateQueued = false
             let limit = incoming[index].window.update(
                 roundTrip: roundTrip.smoothed,
+                hasGaps: hasGaps,
                 maximum: configuration.windowMaximumBytes,
                 mayGrow: windowsMayGrow,
                 now: now
@@ -120,6 +121,7 @@ extension Connection {
             receiveWindow.isUpdateQueued = false
             let limit = receiveWindow.update(
                 roundTrip: roundTrip.smoothed,
+                hasGaps: hasGaps,
                 maximum: configuration.windowMaximumBytes,
                 mayGrow: windowsMayGrow,
                 now: now
@@ -150,6 +152,9 @@ extension Connection {
         draft.frames.append(.urgent(urgent))
         return true
     }
+
+    /// Whether packets of the peer's went missing of late.
+    private var hasGaps: Bool { spaces.contains { $0.received.ranges.count > 1 } }
 
     private var settingsFrame: Frame {
         let delay = configuration.acknowledgmentDelay.wholeNanoseconds / 1000

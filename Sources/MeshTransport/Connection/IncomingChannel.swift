@@ -73,10 +73,19 @@ struct ReceiveWindow: Hashable, Sendable {
     }
 
     /// The new limit to tell; the window doubles if the last one lasted less than two round trips.
-    mutating func update(roundTrip: Duration, maximum: Int, mayGrow: Bool, now: Instant) -> UInt64 {
+    ///
+    /// Where the stream `hasGaps`, eight count and it doubles twice: behind a packet that is lost again and again all
+    /// else waits, a round trip each time, and so does the next update.
+    mutating func update(
+        roundTrip: Duration,
+        hasGaps: Bool,
+        maximum: Int,
+        mayGrow: Bool,
+        now: Instant
+    ) -> UInt64 {
         let isUsed = released + UInt64(size) >= limit + UInt64(size / 2)
-        if mayGrow, isUsed, now - updated < roundTrip * 2, released > 0 {
-            size = min(size * 2, max(maximum, size))
+        if mayGrow, isUsed, now - updated < roundTrip * (hasGaps ? 8 : 2), released > 0 {
+            size = min(size * (hasGaps ? 4 : 2), max(maximum, size))
         }
         updated = now
         limit = max(limit, released + UInt64(size))

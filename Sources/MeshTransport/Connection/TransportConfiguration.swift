@@ -22,12 +22,12 @@ public struct TransportConfiguration: Hashable, Sendable {
     ///
     /// The search for what the path carries goes up to it, from 1,200 bytes.
     public var datagramBytes = Limits.datagramCeilingBytes
-    /// Bytes a channel queues before a send is refused with `wouldBlock`.
+    /// Bytes that wait for their turn in a channel before a send is refused with `wouldBlock`.
     ///
     /// A message larger than this is taken when the queue is empty. Raising it costs memory a
     /// peer; lowering it makes senders wait more often.
     public var channelQueueBytes = 4 << 20
-    /// Bytes all channels of a connection queue together.
+    /// Bytes all channels of a connection queue together, those on their way included.
     public var connectionQueueBytes = 64 << 20
     /// How long a fast message waits for its turn before it is dropped, 20 ms.
     public var fastWaitMaximum: Duration = .milliseconds(20)
