@@ -138,7 +138,7 @@ struct OutgoingChannel: NumberedChannel {
     /// Bytes sent at least once, which the peer's limit counts.
     var sentBytes: UInt64 = 0
     var limit: UInt64
-    /// What the channel's bound counts: ``unsent``. With ``sent`` it would be a fixed window.
+    /// What the channel's bound counts, ``unsent``; with ``sent`` it would be a fixed window.
     var queuedCost = 0
     var hasRefused = false
     var isReady = false
