@@ -163,11 +163,11 @@ extension Node {
 
     // MARK: Who waits
 
-    private func report(_ content: ContentID) {
+    func report(_ content: ContentID) {
         for load in contents.loads where load.content == content { report(load) }
     }
 
-    func report(_ load: ContentKeeper.Load) {
+    private func report(_ load: ContentKeeper.Load) {
         let phase = load.lonelySince == nil ? TransferProgress.Phase.fetching : .blocked
         load.reporter.report(progress(of: load.content, phase))
     }

@@ -350,7 +350,7 @@ extension Node {
         contents.failures[content] = nil
         fetch(content, isUrgent: true)
         settleContents()
-        report(load)
+        report(content)
     }
 
     private func cancelLoad(_ number: UInt64) {
