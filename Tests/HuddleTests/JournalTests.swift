@@ -33,6 +33,11 @@ struct JournalTests {
             await mine.waitForParticipants(2)
         }
 
+        /// Waits until the second has heard of an attachment, which may be after the first has its answer.
+        func awaitNews(of added: Huddle.Attachment) async {
+            for await all in await yours.journal.attachments where all.contains(added) { return }
+        }
+
         func stop() async {
             await anna.stop()
             await ben.stop()
@@ -233,6 +238,7 @@ struct JournalTests {
     {
         let pair = try await Pair()
         let added = try await pair.mine.journal.add(.bytes(Self.bytes(200_000))).value
+        await pair.awaitNews(of: added)
         let kept = try await pair.yours.journal.load(added).value
         let nobody = JournalEntry(
             id: AttachmentID(words: (1, 2)),
