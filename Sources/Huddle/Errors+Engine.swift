@@ -17,8 +17,8 @@ extension HuddleError {
         case .tooMany:
             self.init(
                 .tooManyInvites,
-                "four invitations are open already",
-                hint: "'huddle invite --close' closes them"
+                "too many open invitations: the limit is 4",
+                hint: "close them with 'huddle invite --close'"
             )
         case .noRoom: self = .noRoom
         }
@@ -30,17 +30,19 @@ extension HuddleError {
         case .refused(.suspended(let have, let need)):
             self.init(
                 .suspended,
-                "too few of the room's members are in reach: \(have), and it takes \(need)",
-                hint: "bring them back; if some never come, or all were down: 'huddle adopt'"
+                "too few room members are reachable: \(have) of \(need) required",
+                hint: "reconnect the missing members; if they are permanently gone, or all "
+                    + "members were down at once, run 'huddle adopt'"
             )
         case .refused(.notPrimary):
             self.init(
                 .notPrimary,
-                "only the room's primary side may do this, and this is another side of a split",
-                hint: "wait until both sides meet, or 'huddle adopt' if the others are gone"
+                "this operation requires the room's primary partition, and this node is not in it",
+                hint: "wait for the partition to heal, or run 'huddle adopt' if the other "
+                    + "members are permanently gone"
             )
         case .refused(let error):
-            self.init(.suspended, "the room does not take this now: \(error)")
+            self.init(.suspended, "the room cannot accept this request now: \(error)")
         }
     }
 
@@ -52,33 +54,33 @@ extension HuddleError {
 
     private static func words(_ refusal: CommandRefusal) -> (kind: Kind, text: String) {
         switch refusal {
-        case .malformed: (.refused, "the room does not understand this")
-        case .invalid: (.refused, "a field is empty or out of its range")
-        case .upgradeNeeded: (.refused, "this version is too old for the room")
+        case .malformed: (.refused, "the room rejected the request as malformed")
+        case .invalid: (.refused, "a field is empty or out of range")
+        case .upgradeNeeded: (.refused, "this version is too old for the room; upgrade Huddle")
         case .tooLarge(let limit): (.tooLarge, "too long: the limit is \(limit) bytes")
         case .full(let resource, let limit):
-            (.refused, "the room has no place for more \(resource): the limit is \(limit)")
-        case .notMember: (.noRoom, "this node is no member of the room")
-        case .noSuchSession: (.noSession, "there is no such session")
-        case .sessionExists: (.refused, "the session is there already")
-        case .notJoined: (.notJoined, "this node is no participant of the session")
-        case .alreadyJoined: (.refused, "this node is a participant already")
+            (.refused, "the room has reached its limit for \(resource): the limit is \(limit)")
+        case .notMember: (.noRoom, "this node is not a member of the room")
+        case .noSuchSession: (.noSession, "no such session")
+        case .sessionExists: (.refused, "the session already exists")
+        case .notJoined: (.notJoined, "this node is not a participant in the session")
+        case .alreadyJoined: (.refused, "this node is already a participant")
         case .locked: (.refused, "the session is locked")
         case .banned: (.refused, "this node was banned from the session")
-        case .noSuchParticipant: (.refused, "there is no such participant")
+        case .noSuchParticipant: (.refused, "no such participant")
         case .participantAway: (.refused, "that participant is away")
-        case .notExpired: (.refused, "that participant is present")
+        case .notExpired: (.refused, "cannot expire a participant or session that is still active")
         case .notLead: (.refused, "only the lead of the session may do this")
         case .notInitiator: (.refused, "only the node that started the session may do this")
         case .notLeader: (.refused, "only the room's leader may do this")
         case .noLead: (.refused, "the session has no lead")
-        case .versionMismatch: (.refused, "the value was changed meanwhile")
-        case .wrongKind: (.refused, "the key holds a value of another kind")
+        case .versionMismatch: (.refused, "the value was changed by another write")
+        case .wrongKind: (.refused, "the key holds a value of a different type")
         case .outOfRange: (.refused, "the number is out of range")
-        case .moveDecided: (.refused, "the move was answered already")
-        case .stale: (.refused, "something else is on meanwhile")
-        case .noSuchAttachment: (.refused, "there is no such attachment")
-        case .noSuchConflict: (.noConflict, "there is no such conflict, or it is settled already")
+        case .moveDecided: (.refused, "the move has already been decided")
+        case .stale: (.refused, "the current item or playback position has changed")
+        case .noSuchAttachment: (.refused, "no such attachment")
+        case .noSuchConflict: (.noConflict, "the conflict does not exist or is already resolved")
         }
     }
 }

@@ -100,38 +100,41 @@ extension JoinError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .mistyped:
-            "that code or link has a typing error; nothing was sent, so it still works"
-        case .notFound: "nobody near invites with that code"
+            "the code or link is mistyped; the invitation has not been used"
+        case .notFound: "no invitation with that code was found on this network"
         case .unconfirmed: "the code was not accepted: it is wrong, already used, or expired"
         case .incompatible(let theirs):
-            "the other side speaks version \(theirs) of the protocol, this one speaks version 1"
-        case .roomFull: "the room is full: it has its \(Limits.members) members"
-        case .unreachable(let address): "nobody answers at \(address)"
-        case .identityChanged(let name): "'\(name)' has another key than before"
-        case .evicted: "the room removed this machine"
-        case .notAdmitted: "the invitation was good, but the room's members did not answer in time"
-        case .ownInvite: "this is this node's own invitation; give it to somebody else"
-        case .busy: "the node is in a room already, or another attempt to join runs"
-        case .cancelled: "the attempt was stopped"
+            "the peer uses protocol version \(theirs); this node uses version 1"
+        case .roomFull: "the room is full: the limit is \(Limits.members) members"
+        case .unreachable(let address): "no response from \(address)"
+        case .identityChanged(let name): "the identity key of '\(name)' has changed"
+        case .evicted: "this machine was removed from the room"
+        case .notAdmitted: "the invitation is valid, but the room's members did not respond in time"
+        case .ownInvite:
+            "this node cannot use its own invitation; use it on the node that is joining"
+        case .busy: "this node is already in a room or is joining one"
+        case .cancelled: "the join attempt was cancelled"
         }
     }
 
     /// What to try next.
     public var hint: String? {
         switch self {
-        case .mistyped: "look at it again: the last symbol checks the others"
+        case .mistyped: "check it for typing errors and try again"
         case .notFound:
-            "is the inviting node up and its invitation open (10 min)? where multicast does not "
-                + "reach, add --at ADDRESS"
-        case .unconfirmed: "ask for a new one: 'huddle invite'"
-        case .incompatible: "bring both machines to the same version"
-        case .roomFull: "somebody must 'huddle leave' first"
-        case .unreachable: "check address and port ('huddle status' there shows it) and firewalls"
+            "check that the inviting node is running and that the invitation is unused and "
+                + "less than 10 minutes old; if multicast is blocked, use the invitation link "
+                + "instead of the code"
+        case .unconfirmed: "ask a member to create a new one with 'huddle invite'"
+        case .incompatible: "install the same version of Huddle on both machines"
+        case .roomFull: "a member must run 'huddle leave' first"
+        case .unreachable:
+            "check the address, the port (run 'huddle status' on that machine) and any firewalls"
         case .identityChanged: "compare fingerprints in person: 'huddle keys verify FINGERPRINT'"
-        case .evicted: "ask a member"
+        case .evicted: "contact a member of the room"
         case .notAdmitted: "try again"
         case .ownInvite: nil
-        case .busy: "'huddle status' shows the room; 'huddle leave' leaves it"
+        case .busy: "run 'huddle status' to see the room, or 'huddle leave' to leave it"
         case .cancelled: nil
         }
     }
@@ -189,19 +192,20 @@ extension MessengerError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .tooLarge(let size, let limit):
-            "the message has \(size) bytes, the limit is \(limit)"
+            "the message is too large: \(size) bytes, the limit is \(limit)"
         case .encoding(let what, let path): "the message cannot be encoded at '\(path)': \(what)"
         case .badChannel(let limit):
-            "the name is empty or has more than \(limit) bytes of UTF-8"
+            "the name must be 1 to \(limit) bytes of UTF-8"
         case .tooManyValues(let limit):
-            "this participant shows \(limit) values already, the limit; use one of their names again"
-        case .sessionInvalidated: "this node is no participant of the session"
+            "this participant has reached the limit of \(limit) published values; reuse an "
+                + "existing name"
+        case .sessionInvalidated: "this node is not a participant in the session"
         case .notDelivered(let failures):
             "not delivered to \(failures.count) participant(s): "
                 + failures.sorted { $0.key < $1.key }
                 .map { "\($0.key) (\($0.value))" }.joined(separator: ", ")
         case .deadlineExceeded(let undelivered):
-            "the time ran out before \(undelivered.count) participant(s) had the message"
+            "the deadline passed before \(undelivered.count) participant(s) received the message"
         case .cancelled: "the send was cancelled"
         }
     }
@@ -232,15 +236,16 @@ extension DeliveryFailure: CustomStringConvertible {
     /// A few words that a user can act on.
     public var description: String {
         switch self {
-        case .notActive: "it is not in the session"
-        case .left: "it left"
-        case .unreachable: "it was out of reach for too long"
-        case .fellBehind: "too much waits for it already: send slower, or read faster there"
+        case .notActive: "not in the session"
+        case .left: "left the session"
+        case .unreachable: "unreachable for too long"
+        case .fellBehind:
+            "the send queue is full: send more slowly, or read faster on the recipient"
         case .tooManyChannels(let limit):
-            "the two nodes have \(limit) channels open, the most they can: use fewer channel names, "
-                + "or end sessions"
-        case .expired: "its time ran out"
-        case .unread: "its program let go of the message unread"
+            "the limit of \(limit) channels between two nodes was reached: use fewer "
+                + "channel names, or end unused sessions"
+        case .expired: "the message expired"
+        case .unread: "the receiving program discarded the message unread"
         }
     }
 }
@@ -264,11 +269,11 @@ extension ValueError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .conflict(let current?):
-            "the value is not the expected one; its revision is \(current)"
-        case .conflict(nil): "there is no such value"
+            "the value does not match the expected one; its revision is \(current)"
+        case .conflict(nil): "no such value"
         case .tooLarge(let limit): "too long: the limit is \(limit) bytes"
-        case .full(let limit): "the session's values are full: the limit is \(limit)"
-        case .wrongKind: "the key holds a value of another kind"
+        case .full(let limit): "the session's value store is full: the limit is \(limit)"
+        case .wrongKind: "the key holds a value of a different type"
         case .failed(let error): error.description
         }
     }

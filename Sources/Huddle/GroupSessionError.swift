@@ -55,20 +55,21 @@ extension GroupSessionError: CustomStringConvertible {
         case .left: "this node left the session"
         case .ended(let who?): "\(who) ended the session"
         case .ended(nil): "the session was ended"
-        case .replaced(let identifier): "'\(identifier)' took the session's place"
-        case .initiatorLeft: "whoever started the session left, and it ended with that"
+        case .replaced(let identifier): "the session was replaced by '\(identifier)'"
+        case .initiatorLeft: "the session ended because its initiator left"
         case .everyoneLeft: "the last participant left"
-        case .expired: "nobody joined the session in time"
-        case .duplicateIdentity: "another node uses this node's identity: give it a key of its own"
-        case .upgradeNeeded: "this version is too old for the room: bring it up to date"
+        case .expired: "the session expired because no participant joined in time"
+        case .duplicateIdentity:
+            "another node is using this node's identity; each node needs its own key"
+        case .upgradeNeeded: "this version is too old for the room; upgrade Huddle"
         case .removed(let who, let note):
-            "\(who?.description ?? "somebody") removed this node from the session"
+            "\(who?.description ?? "a participant") removed this node from the session"
                 + (note.map { ": \($0)" } ?? "")
-        case .fellBehind: "this node read too slowly: join again"
+        case .fellBehind: "this node fell too far behind in reading messages; join again"
         case .roomLeft: "this node left the room"
         case .roomClosed: "the room is closed"
         case .reconnectTimedOut(let grace):
-            "this node was out of reach for longer than \(grace): join again"
+            "this node was unreachable for longer than \(grace); join again"
         case .joinRefused(let refusal): refusal.description
         case .internalFault(let text): text
         }
@@ -79,10 +80,10 @@ extension JoinRefusal: CustomStringConvertible {
     /// One sentence that a user can act on, with no stop.
     public var description: String {
         switch self {
-        case .full(let limit): "the session is full: it takes \(limit) participants"
-        case .locked: "the session is locked: ask a participant to open it"
-        case .banned: "the session takes this node no more"
-        case .unknownSession: "there is no such session any more"
+        case .full(let limit): "the session is full: the limit is \(limit) participants"
+        case .locked: "the session is locked; ask a participant to unlock it"
+        case .banned: "this node is banned from the session"
+        case .unknownSession: "the session no longer exists"
         case .tooOld(let needs): "the session needs version \(needs) or later"
         }
     }

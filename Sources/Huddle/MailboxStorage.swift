@@ -52,7 +52,7 @@ final class MailboxStorage<Element: Sendable>: Sendable {
     ) {
         switch policy {
         case .newest(let bound), .bounded(let bound):
-            precondition(bound > 0, "a mailbox holds something: \(bound)")
+            precondition(bound > 0, "the buffer size must be positive, not \(bound)")
         }
         self.policy = policy
         self.cost = cost

@@ -90,7 +90,7 @@ extension Node {
         of session: SessionID
     ) async throws(HuddleError) {
         guard var options = engine.room?.session(session)?.options else {
-            throw HuddleError(.noSession, "there is no such session")
+            throw HuddleError(.noSession, "no such session")
         }
         change(&options)
         _ = try await self.change(.setOptions(options), session: session)
@@ -155,7 +155,7 @@ extension Node {
     func offerAgain(_ session: SessionID) async throws(HuddleError) {
         try await leaveSession(session)
         guard var update = standings[session]?.update else {
-            throw HuddleError(.noSession, "the session is over")
+            throw HuddleError(.noSession, "the session has ended")
         }
         update.isAgain = true
         for listener in sessionListeners { listener.send(update) }

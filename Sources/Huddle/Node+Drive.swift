@@ -17,7 +17,7 @@ extension Node {
                 try watch(receiver.descriptor) { $0.receiveDiscovery(from: index) }
             }
         } catch {
-            throw HuddleError(.system, "cannot watch the node's sockets: \(error)")
+            throw HuddleError(.system, "cannot monitor the node's sockets: \(error)")
         }
         let deadline = timer { $0.deadlineCame() }
         let due = timer { $0.sendDue() }

@@ -159,7 +159,7 @@ extension Node {
             let doer = participants(of: session).first(where: { $0.participantID == participant }),
             doer.node != sender.node
         else { return name }
-        return "\(named(doer)) (says \(name))"
+        return "\(named(doer)) (reported by \(name))"
     }
 
     private func named(_ participant: Participant) -> String {

@@ -22,7 +22,7 @@ extension Node {
         guard pace.next(after: paces[keyPath: end]) <= instant else {
             throw HuddleError(
                 .tooFast,
-                "\(what) too often: \(pace.perSecond) a second is what the room takes of a node"
+                "too many \(what): the limit is \(pace.perSecond) per second for each node"
             )
         }
         paces[keyPath: end] = pace.taking(paces[keyPath: end], at: instant)

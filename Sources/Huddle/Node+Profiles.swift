@@ -23,9 +23,12 @@ extension Node {
         var profile = profile
         profile.name = SafeText.clean(profile.name, toBytes: .max)
         guard profile.name.utf8.count <= Profile.nameBytes else {
-            throw HuddleError(.tooLarge, "a name has at most \(Profile.nameBytes) bytes of UTF-8")
+            throw HuddleError(
+                .tooLarge,
+                "a name must be at most \(Profile.nameBytes) bytes of UTF-8"
+            )
         }
-        try take(CommandType.profilePace, \.profile, "the profile was changed")
+        try take(CommandType.profilePace, \.profile, "profile changes")
         self.profile = profile
         let shown = profile.inner
         do {

@@ -108,8 +108,8 @@ extension Node {
                 ? .stopped
                 : HuddleError(
                     .timedOut,
-                    "the room did not answer in time; the write may still happen",
-                    hint: "'huddle status' shows who is reachable"
+                    "the room did not respond in time; the write may still be applied",
+                    hint: "run 'huddle status' to see which members are reachable"
                 )
         }
         let committed: Committed
@@ -128,7 +128,7 @@ extension Node {
             await node.perform { .read($0, .linearizable) }
         }
         guard case .readReady(_, let result)? = event else {
-            throw isStopped ? .stopped : HuddleError(.timedOut, "the room did not answer in time")
+            throw isStopped ? .stopped : HuddleError(.timedOut, "the room did not respond in time")
         }
         if case .failure(let failure) = result { throw HuddleError(failure) }
     }

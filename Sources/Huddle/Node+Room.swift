@@ -127,7 +127,7 @@ extension Node {
         } catch {
             throw HuddleError(
                 .roomFile,
-                "the room was left, but its file stays: \(error)",
+                "left the room, but cannot delete its file: \(error)",
                 hint: "remove \(configuration.places.rooms)"
             )
         }

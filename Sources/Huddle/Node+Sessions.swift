@@ -33,7 +33,7 @@ extension Node {
 
     func standingSession(_ name: String) async throws(HuddleError) -> Session {
         guard (1...15).contains(name.utf8.count) else {
-            throw HuddleError(.tooLarge, "a standing session's name has 1 to 15 bytes")
+            throw HuddleError(.tooLarge, "the session name must be 1 to 15 bytes long")
         }
         let id = SessionID(standing: name)
         if engine.room?.session(id) == nil {
@@ -64,7 +64,7 @@ extension Node {
             guard case .alreadyJoined? = error.refusal else { throw error }
         }
         guard let participant = localParticipant(of: id) else {
-            throw HuddleError(.noSession, "the session ended meanwhile")
+            throw HuddleError(.noSession, "the session has ended")
         }
         return participant
     }

@@ -78,11 +78,11 @@ extension Node {
         } catch is WireError {
             throw HuddleError(
                 .roomFile,
-                "the stored room follows a rule that this version does not know",
-                hint: "update huddle, or forget the room: remove \(configuration.places.rooms)"
+                "the saved room uses a partition policy that this version does not support",
+                hint: "upgrade Huddle, or remove \(configuration.places.rooms) to discard the room"
             )
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 }

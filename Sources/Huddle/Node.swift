@@ -229,8 +229,8 @@ public actor Node {
         case .joined, .connecting:
             throw HuddleError(
                 .alreadyInRoom,
-                "the node is in room '\(roomName)' already",
-                hint: "leave it first: 'huddle leave'"
+                "this node is already in room '\(roomName)'",
+                hint: "run 'huddle leave' first"
             )
         case .none, .left: break
         }
@@ -253,7 +253,7 @@ public actor Node {
 
     /// Why a wait ended without an answer.
     var abandoned: HuddleError {
-        isStopped ? .stopped : HuddleError(.cancelled, "the wait was cancelled")
+        isStopped ? .stopped : HuddleError(.cancelled, "the operation was cancelled")
     }
 }
 
@@ -271,7 +271,8 @@ extension HuddleError {
     static let stopped = HuddleError(.stopped, "the node was stopped")
     package static let noRoom = HuddleError(
         .noRoom,
-        "this node is in no room",
-        hint: "'huddle join CODE' enters one; 'huddle down' and 'huddle up --room NAME' make one"
+        "this node is not in a room",
+        hint: "join one with 'huddle join CODE', or create one with 'huddle down' and then "
+            + "'huddle up --room NAME'"
     )
 }

@@ -25,7 +25,7 @@ struct NodeParts: ~Copyable {
         do {
             loop = try EventLoop(busyPolling: configuration.busyPolling)
         } catch {
-            throw HuddleError(.system, "the node's event loop cannot be made: \(error)")
+            throw HuddleError(.system, "cannot create the node's event loop: \(error)")
         }
         var secrets = SystemSecrets()
         var engineConfiguration = EngineConfiguration(
@@ -128,7 +128,7 @@ struct NodeParts: ~Copyable {
             throw HuddleError(
                 .portInUse,
                 "UDP port \(configuration.port) is in use by another process",
-                hint: "choose another with --port, or leave --port out to take any free one"
+                hint: "choose another port with --port, or omit --port to use any free port"
             )
         }
     }

@@ -10,36 +10,36 @@ struct ExitCodeTests {
     }
 
     static let rows = [
-        Row(words: ["join", "07-4K9QXMD"], code: 2, says: "typing error"),
-        Row(words: ["join", "07-4K9QXMC"], code: 4, says: "no node is running here"),
-        Row(words: ["join", "nonsense"], code: 2, says: "typing error"),
+        Row(words: ["join", "07-4K9QXMD"], code: 2, says: "is mistyped"),
+        Row(words: ["join", "07-4K9QXMC"], code: 4, says: "cannot join: no node is running"),
+        Row(words: ["join", "nonsense"], code: 2, says: "is mistyped"),
         Row(words: ["join"], code: 2, says: "needs CODE"),
         Row(words: ["join", "huddle:?v=1&s=abc&u=0"], code: 2, says: "reusable link"),
         Row(words: ["join", "--link-file", "/nonexistent/link"], code: 2, says: "cannot read"),
         Row(words: ["status"], code: 4, says: "huddle up --detach"),
         Row(words: ["peers", "--json"], code: 4, says: "no node is running"),
-        Row(words: ["chat", ""], code: 2, says: "nothing to say"),
+        Row(words: ["chat", ""], code: 2, says: "the message is empty"),
         Row(words: ["values"], code: 2, says: "needs get|set"),
         Row(words: ["values", "set", "key"], code: 2, says: "set KEY VALUE"),
-        Row(words: ["values", "get", "k", "--if-absent"], code: 2, says: "has no meaning"),
+        Row(words: ["values", "get", "k", "--if-absent"], code: 2, says: "cannot be used with"),
         Row(
             words: ["values", "set", "k", "v", "--if-revision", "x"],
             code: 2,
-            says: "no revision"
+            says: "not a valid revision"
         ),
         Row(words: ["values", "set", "", "v"], code: 2, says: "1 to 256 bytes"),
         Row(words: ["values", "set", "k", "-v"], code: 2, says: "stands behind '--'"),
         Row(words: ["values", "set", "k", "-3.5"], code: 4, says: "no node is running"),
         Row(words: ["fault", "set"], code: 2, says: "loss 5% delay 20ms"),
-        Row(words: ["fault", "clear", "now"], code: 2, says: "takes nothing more"),
+        Row(words: ["fault", "clear", "now"], code: 2, says: "does not take conditions"),
         Row(words: ["up", "--port", "70000"], code: 2, says: "from 0 to 65535"),
         Row(words: ["up", "--fault", "loss 5"], code: 2, says: "is not a share"),
         Row(words: ["up", "--room", ""], code: 2, says: "1 to 64 bytes"),
-        Row(words: ["up", "--room", "a", "--no-room"], code: 2, says: "exclude each other"),
+        Row(words: ["up", "--room", "a", "--no-room"], code: 2, says: "mutually exclusive"),
         Row(words: ["up", "--name"], code: 2, says: "needs a value"),
         Row(words: ["up", "--detach", "--detach"], code: 2, says: "given twice"),
         Row(words: ["status", "--json=yes"], code: 2, says: "takes no value"),
-        Row(words: ["keys", "verify", "ABC"], code: 2, says: "52 symbols"),
+        Row(words: ["keys", "verify", "ABC"], code: 2, says: "52 characters"),
         Row(words: ["demo", "--fault", "los 5%"], code: 2, says: "--fault"),
     ]
 
@@ -69,7 +69,7 @@ struct ExitCodeTests {
         try "  07-4K9QXMD \n".write(toFile: path, atomically: true, encoding: .utf8)
         let outcome = try home.run("join", "--link-file", path)
         #expect(outcome.code == 2)
-        #expect(outcome.errors.contains("typing error"))
+        #expect(outcome.errors.contains("is mistyped"))
     }
 
     @Test(

@@ -83,6 +83,6 @@ struct NamespaceTests {
             return Set(names) == ["anna", "ben"]
         }
         let chat = try run(0, "chat", "found you")
-        #expect(chat.output.contains("delivered to ben"), "\(chat.output)\(chat.errors)")
+        #expect(chat.output.hasPrefix("delivered to ben"), "\(chat.output)\(chat.errors)")
     }
 }

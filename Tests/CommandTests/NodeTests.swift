@@ -35,7 +35,7 @@ struct NodeTests {
 
         let alone = try ben.run("chat", "hello")
         #expect(alone.code == 1)
-        #expect(alone.errors.contains("in no room"))
+        #expect(alone.errors.contains("not in a room"))
 
         let invite = try anna.run("invite", "--json")
         let code = try #require(invite.json["code"] as? String)
@@ -56,7 +56,7 @@ struct NodeTests {
 
         let chat = try anna.run("chat", "dinner is ready")
         #expect(chat.code == 0, "\(chat.errors)")
-        #expect(chat.output.contains("delivered to ben"), "\(chat.output)")
+        #expect(chat.output.hasPrefix("delivered to ben"), "\(chat.output)")
         #expect(try ben.run("chat").output.contains("anna: dinner is ready"))
         #expect(try ben.run("chat", input: "coming\n").code == 0)
         #expect(try anna.run("chat").output.contains("ben: coming"))
@@ -103,7 +103,7 @@ struct NodeTests {
         let homes = try (0..<3).map { _ in try Home() }
         defer { for home in homes { home.remove() } }
         var pids: [pid_t] = []
-        #expect(try homes[0].up("--policy", "majority").errors.contains("name it with --room"))
+        #expect(try homes[0].up("--policy", "majority").errors.contains("requires --room"))
         for (place, home) in homes.enumerated() {
             let up =
                 place == 0
@@ -123,13 +123,13 @@ struct NodeTests {
         kill(pids[2], SIGKILL)
         // It notices within D + h; a write of before waits for its answer.
         var words = ""
-        for _ in 0..<100 where !words.contains("suspended: 1 in reach, it takes 2") {
+        for _ in 0..<100 where !words.contains("suspended: 1 reachable, 2 required") {
             words = try homes[1].run("status").output
         }
-        #expect(words.contains("suspended: 1 in reach, it takes 2"), "\(words)")
+        #expect(words.contains("suspended: 1 reachable, 2 required"), "\(words)")
         let refused = try homes[1].run("values", "set", "k", "2")
         #expect(refused.code == 1)
-        #expect(refused.errors.contains("too few of the room's members"), "\(refused.errors)")
+        #expect(refused.errors.contains("too few room members"), "\(refused.errors)")
         #expect(try homes[1].run("values", "get", "k", "--local").output == "1\n")
         #expect(try homes[1].run("adopt").code == 0)
         var isWritten = false
@@ -167,7 +167,7 @@ struct NodeTests {
             try waitUntil { try room(home)["viewSize"] as? Int == 1 }
         }
         let texts = try [anna, ben].map { try $0.run("status").output }
-        #expect(texts.count { $0.contains("not the primary side") } == 1, "\(texts)")
+        #expect(texts.count { $0.contains("not the primary partition") } == 1, "\(texts)")
         for (home, name) in [(anna, "anna"), (ben, "ben")] {
             let set = try home.run("values", "set", "colour", "of \(name)")
             try #require(set.code == 0, "\(set.errors)")
@@ -176,7 +176,7 @@ struct NodeTests {
         for home in [anna, ben] { try #require(try home.run("fault", "clear").code == 0) }
         for home in [anna, ben] {
             try waitUntil { try room(home)["conflicts"] as? Int == 1 }
-            #expect(try home.run("status").output.contains("1 conflict of a healed split"))
+            #expect(try home.run("status").output.contains("1 conflict after a merge"))
             #expect(try home.run("values", "get", "anna").output == "here\n")
             #expect(try home.run("values", "get", "ben").output == "here\n")
         }
@@ -204,14 +204,14 @@ struct NodeTests {
 
         let wrong = try anna.run("values", "conflicts", "ack", "color")
         #expect(wrong.code == 1)
-        #expect(wrong.errors.contains("there is no conflict about 'color'"), "\(wrong.errors)")
+        #expect(wrong.errors.contains("no unresolved conflict for 'color'"), "\(wrong.errors)")
         #expect(try anna.run("values", "conflicts", "ack").code == 2)
         #expect(try anna.run("values", "conflicts", "settle", "colour").code == 2)
         #expect(try anna.run("values", "conflicts", "ack", "--about", "nothing").code == 2)
         #expect(try anna.run("values", "conflicts", "ack", "--about", "activity").code == 1)
         #expect(try anna.run("values", "get", "colour", "--about", "value").code == 2)
         let settled = try anna.run("values", "conflicts", "ack", "colour")
-        #expect(settled.code == 0 && settled.output == "settled\n", "\(settled.errors)")
+        #expect(settled.code == 0 && settled.output == "acknowledged\n", "\(settled.errors)")
         let again = try ben.run("values", "conflicts", "ack", "colour", "--json")
         #expect(again.code == 1)
         #expect((again.json["error"] as? [String: Any])?["code"] as? String == "noConflict")

@@ -161,7 +161,7 @@ struct WatchTests {
         ada.process.say("next")
         _ = try ada.await("status") { $0["position"]?.double == 0 }
         ada.process.say("next")
-        _ = try ada.await("notice") { $0["text"]?.text == "there is nothing after this" }
+        _ = try ada.await("notice") { $0["text"]?.text == "no next item in the playlist" }
 
         // Who has only the second film waits for it as long as somebody watches the first.
         let other = place.folder + "/other.mkv"
@@ -198,13 +198,13 @@ struct WatchTests {
             usleep(10_000)
         }
         ada.process.say("dance")
-        #expect(ada.process.errorLine()?.contains("'dance' is none of") == true)
+        #expect(ada.process.errorLine()?.contains("invalid command 'dance'") == true)
         ada.process.say("quit")
         #expect(ada.process.finish().code == 0)
 
         let ben = try Viewer("ben", film, prefix: shell + ["\"$0\" \"$@\" | head -n 1"])
         defer { ben.end() }
-        #expect(ben.process.finish().errors.contains("nobody reads"))
+        #expect(ben.process.finish().errors.contains("output closed"))
     }
 
     @Test("what cannot be played is said at once, and what to do")
@@ -213,9 +213,9 @@ struct WatchTests {
         defer { home.remove() }
         let missing = try home.run("watch", "/nowhere/film.mkv")
         #expect(missing.code == 2)
-        #expect(missing.errors.contains("there is no such file"), "\(missing.errors)")
+        #expect(missing.errors.contains("no such file"), "\(missing.errors)")
         let folder = try home.run("watch", home.folder)
-        #expect(folder.code == 2 && folder.errors.contains("is a folder"), "\(folder.errors)")
+        #expect(folder.code == 2 && folder.errors.contains("is a directory"), "\(folder.errors)")
         let address = try home.run("watch", "lavfi://testsrc", "--loopback")
         #expect(address.code == 2 && address.errors.contains("http"), "\(address.errors)")
         for words in [["--offset", "nan"], ["--wait-for", "godot"], ["--fault", "loss"]] {

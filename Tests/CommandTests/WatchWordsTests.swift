@@ -140,7 +140,7 @@ struct WatchWordsTests {
             $0.originator = Self.ben
         }
         #expect(news.lines(from: nil, to: running) == [])
-        #expect(news.lines(from: paused, to: running) == ["ben plays"])
+        #expect(news.lines(from: paused, to: running) == ["ben started playback"])
         #expect(news.lines(from: running, to: running) == [])
         #expect(
             news.lines(
@@ -159,7 +159,7 @@ struct WatchWordsTests {
                     $0.originator = Self.ben
                     $0.rate = 1_500_000
                 }
-            ) == ["ben: speed 1.5×"]
+            ) == ["ben set the speed to 1.5×"]
         )
     }
 

@@ -52,16 +52,16 @@ struct WordsTests {
         try up(home, "--room", "hall")
         let expected = try home.run("values", "set", "colour", "red", "--expect", "blue")
         #expect(expected.code == 1)
-        #expect(expected.errors.contains("there is no such value\n"), "\(expected.errors)")
+        #expect(expected.errors.contains("no such value\n"), "\(expected.errors)")
         #expect(expected.errors.contains("--if-absent"), "\(expected.errors)")
         #expect(try home.run("values", "set", "size", "-3.5").code == 0)
         let present = try home.run("values", "set", "size", "2", "--if-absent")
         #expect(present.code == 1)
-        #expect(present.errors.contains("there is a value already"), "\(present.errors)")
+        #expect(present.errors.contains("the key already has a value"), "\(present.errors)")
         let deleted = try home.run("values", "delete", "colour")
         #expect(deleted.code == 1)
         #expect(deleted.output.isEmpty)
-        #expect(deleted.errors.contains("there is no value 'colour'"), "\(deleted.errors)")
+        #expect(deleted.errors.contains("no value for key 'colour'"), "\(deleted.errors)")
         #expect(try home.run("values", "set", "colour", "red").code == 0)
         let real = try home.run("values", "delete", "colour")
         #expect(real.code == 0)
@@ -75,7 +75,7 @@ struct WordsTests {
         try up(home, "--room", "hall", "--name", "anna")
         let own = try home.run("fault", "set", "--cut", "anna")
         #expect(own.code == 2)
-        #expect(own.errors.contains("this node itself"), "\(own.errors)")
+        #expect(own.errors.contains("is this node; specify a peer"), "\(own.errors)")
         let spared = try home.run("fault", "set", "loss 0%", "--to", "9")
         #expect(spared.output.contains("to port 9: no fault\n"), "\(spared.output)")
     }
@@ -95,7 +95,7 @@ struct WordsTests {
         try #require(try other.run("fault", "set", "down").code == 0)
         try waitUntil { try home.run("status").output.contains("away") }
         let start = ContinuousClock.now
-        #expect(try home.run("chat", "hello?").output == "not to ben\n")
+        #expect(try home.run("chat", "hello?").output == "not delivered to ben\n")
         #expect(ContinuousClock.now - start < .seconds(20))
     }
 
@@ -114,9 +114,11 @@ struct WordsTests {
         let home = try Home()
         defer { home.remove() }
         try up(home, "--no-room")
-        #expect(try home.run("down").output == "the node is down; 'huddle up' brings it back\n")
+        #expect(
+            try home.run("down").output == "the node has stopped; run 'huddle up' to restart it\n"
+        )
         try up(home, "--room", "hall")
-        let both = "the node is down; 'huddle up' brings it and its room back\n"
+        let both = "the node has stopped; run 'huddle up' to restart it and resume its room\n"
         #expect(try home.run("down").output == both)
         // Not in it, and still there.
         try up(home, "--no-room")
@@ -130,16 +132,18 @@ struct WordsTests {
         try up(home, "--no-room")
         let none = try home.run("leave")
         #expect(none.code == 1)
-        #expect(none.errors.contains("in no room"), "\(none.errors)")
+        #expect(none.errors.contains("not in a room"), "\(none.errors)")
         let join = try Program.start(["join", "07-4K9QXMC"], home: home)
         #expect(join.errorLine() == "looking for the room…")
-        try waitUntil { try home.run("status").output.contains("looking for the room") }
+        try waitUntil {
+            try home.run("status").output.contains("looking for the inviting node's room")
+        }
         let leave = try home.run("leave")
         #expect(leave.code == 0, "\(leave.errors)")
-        #expect(leave.output == "stopped looking for the room; this node is in no room\n")
+        #expect(leave.output == "cancelled the join attempt; this node is not in a room\n")
         let joined = join.finish()
         #expect(joined.code == 1)
-        #expect(joined.errors.contains("the attempt was stopped"), "\(joined.errors)")
+        #expect(joined.errors.contains("the join attempt was cancelled"), "\(joined.errors)")
         #expect(try home.run("status", "--json").json["room"] is NSNull)
     }
 

@@ -114,7 +114,8 @@ struct JournalTests {
         let (ada, bob) = (party.peers[0], party.peers[1])
         ada.tell("attach \(Self.most + 1)")
         try await ada.expect(
-            "error the attachment has \(Self.most + 1) bytes, the limit is \(Self.most)"
+            "error the attachment is too large: \(Self.most + 1) bytes, "
+                + "the limit is \(Self.most)"
         )
         ada.tell("attach \(Self.large)")
         let id = try await ada.expect("attached ")

@@ -71,7 +71,7 @@ struct LifeTests {
             ada.tell("end")
             try await bob.expect("state invalidated")
             bob.tell("rejoin")
-            try await bob.expect("error the session is over")
+            try await bob.expect("error the session has ended")
         }
     }
 
@@ -81,7 +81,9 @@ struct LifeTests {
             _ = try await gather(party.peers, "sketch bound")
             party.peers[0].tell("leave")
             for peer in party.peers.dropFirst() {
-                try await peer.expect("state invalidated whoever started the session left")
+                try await peer.expect(
+                    "state invalidated the session ended because its initiator left"
+                )
             }
         }
     }
@@ -94,7 +96,7 @@ struct LifeTests {
             party.peers[0].kill9()
             for peer in party.peers.dropFirst() {
                 try await peer.expect(
-                    "state invalidated whoever started the session left",
+                    "state invalidated the session ended because its initiator left",
                     within: 60
                 )
             }

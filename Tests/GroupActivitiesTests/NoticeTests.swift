@@ -28,7 +28,7 @@ struct NoticeTests {
             peers[1].tell("show skip Intermezzo")
             #expect(try await peers[0].expect("notice ") == "bob skipped to Intermezzo")
             peers[0].tell("showother play")
-            #expect(try await peers[1].expect("notice ") == "bob (says ada) started playing")
+            #expect(try await peers[1].expect("notice ") == "bob (reported by ada) started playing")
             peers[0].tell("foreground")
             #expect(try await peers[0].expect("foreground ") == session)
             // Who has not joined tells nothing; what comes next shows that nothing came before.

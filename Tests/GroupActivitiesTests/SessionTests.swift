@@ -64,7 +64,9 @@ extension SessionTests {
             peers[0].tell("data 262144")
             try await peers[1].expect("data 262144")
             peers[0].tell("data 262145")
-            try await peers[0].expect("error the message has 262145 bytes, the limit is 262144")
+            try await peers[0].expect(
+                "error the message is too large: 262145 bytes, the limit is 262144"
+            )
             peers[0].tell("fastdata 262144")
             try await peers[0].expect("sent 262144")
             peers[0].tell("note 5 still")
@@ -104,7 +106,7 @@ extension SessionTests {
             try await peers[1].expect("activity second")
             peers[1].tell("activate third")
             for peer in peers {
-                try await peer.expect("state invalidated 'test.canvas' took the session's place")
+                try await peer.expect("state invalidated the session was replaced by 'test.canvas'")
                 let words = try await peer.expect("session ").split(separator: " ")
                 #expect(words[1] == "third")
             }
@@ -155,7 +157,9 @@ extension SessionTests {
             defer { start.stop() }
             try await start.expect("started test.canvas")
             for program in programs {
-                try await program.expect("state invalidated 'test.canvas' took the session's place")
+                try await program.expect(
+                    "state invalidated the session was replaced by 'test.canvas'"
+                )
             }
             let plain = try Peer("plain", "huddle", ["sessions"], environment: environment)
             defer { plain.stop() }

@@ -77,9 +77,9 @@ struct ShellTests {
             try await user.huddle("start", "test.canvas", "--payload", file).expect("started")
             #expect(try await ada.expect("session ").split(separator: " ")[1] == "nested")
             for (text, reason) in [
-                ("{", "is no JSON"), (#"{"title": 1, "title": 2}"#, "two values"),
+                ("{", "is not valid JSON"), (#"{"title": 1, "title": 2}"#, "two values"),
                 ("\"\(String(repeating: "a", count: 70_000))\"", "the limit is 65536"),
-                (String(repeating: " ", count: 140_000), "has more than 131072 bytes"),
+                (String(repeating: " ", count: 140_000), "is larger than 131072 bytes"),
             ] {
                 let path = try user.write("wrong.json", text)
                 let wrong = try user.huddle("start", "test.canvas", "--payload", path, "--json")
@@ -87,7 +87,7 @@ struct ShellTests {
                 #expect(line.contains(reason), "\(line)")
             }
             let both = try user.huddle("start", "test.canvas", "--payload", file, "a=b", "--json")
-            #expect(try await both.expect("{").contains("no place beside it"))
+            #expect(try await both.expect("{").contains("cannot be combined with the field"))
             let none = try user.huddle(
                 "start",
                 "test.canvas",
@@ -146,7 +146,7 @@ struct ShellTests {
     @Test("the node says who did what, and an invitation is accepted from the shell")
     func notices() async throws {
         try await withUser { user, node, ada in
-            try await user.huddle("notices").expect("nobody has told the room anything")
+            try await user.huddle("notices").expect("no notices")
             ada.tell("activate film")
             try await ada.expect("session ")
             ada.tell("join")
@@ -160,7 +160,7 @@ struct ShellTests {
             let wrong = try user.huddle("notices", "accept", "--json")
             #expect(try await wrong.expect("{").contains("noInvitation"))
             ada.tell("announce party")
-            let said = try await node.expect("SharePlayPeer invites to 'party'")
+            let said = try await node.expect("SharePlayPeer invited you to 'party'")
             #expect(said.contains("huddle notices accept 2"), "\(said)")
             try await user.huddle("notices", "decline", "2").expect("declined: party")
             try await user.huddle("notices", "accept", "2").expect("accepted: party")

@@ -388,10 +388,10 @@ struct NodeTests {
         await #expect(throws: ValueError.conflict(current: nil)) {
             try await values.set("seat", to: [2], if: .value([1]))
         }
-        #expect("\(ValueError.conflict(current: nil))" == "there is no such value")
+        #expect("\(ValueError.conflict(current: nil))" == "no such value")
         let full = DeliveryFailure(.tooManyChannels(limit: 1022))
         #expect(full == .tooManyChannels(limit: 1022))
-        #expect("\(full)".contains("1022 channels open, the most they can"))
+        #expect("\(full)".contains("the limit of 1022 channels between two nodes"))
         await anna.stop()
     }
 

@@ -24,12 +24,12 @@ package final class ControlClient {
             guard !error.isNobodyListening else {
                 throw ControlFailure(
                     "notRunning",
-                    "no node is running here",
-                    hint: "start one with 'huddle up --detach' (looked at \(path))",
+                    "no node is running",
+                    hint: "start one with 'huddle up --detach' (control socket: \(path))",
                     exit: 4
                 )
             }
-            throw ControlFailure("system", "the node at \(path) cannot be reached: \(error)")
+            throw ControlFailure("system", "cannot connect to the node at \(path): \(error)")
         }
     }
 
@@ -57,7 +57,7 @@ package final class ControlClient {
         guard line.count < ControlMessage.lineBytesMaximum else {
             throw ControlFailure(
                 "tooLarge",
-                "the request has \(line.count) bytes, the limit is "
+                "the request is too large: \(line.count) bytes, the limit is "
                     + "\(ControlMessage.lineBytesMaximum)"
             )
         }
@@ -93,8 +93,8 @@ package final class ControlClient {
         throw ControlFailure(
             "timeOut",
             "the node did not answer '\(op)' within \(timeout.components.seconds) s",
-            hint: "process \(process) is busy, or stopped: 'kill -CONT \(process)' wakes it, "
-                + "'kill \(process)' ends it",
+            hint: "process \(process) is busy or stopped; resume it with 'kill -CONT "
+                + "\(process)' or terminate it with 'kill \(process)'",
             exit: 4
         )
     }
@@ -124,14 +124,14 @@ package final class ControlClient {
         do {
             return try JSONReader.read(line)
         } catch {
-            throw ControlFailure("protocol", "the node answered in another language")
+            throw ControlFailure("protocol", "the node's response is not valid JSON")
         }
     }
 
     private static let closed = ControlFailure(
         "closed",
         "the node closed the connection",
-        hint: "it may have been stopped; 'huddle up --detach' starts it again",
+        hint: "the node may have stopped; restart it with 'huddle up --detach'",
         exit: 4
     )
 }

@@ -74,7 +74,7 @@ package struct ControlFailure: Error, Hashable, Sendable {
     package init(json: JSON) {
         self.init(
             json["code"]?.text ?? "unknown",
-            json["message"]?.text ?? "the node refused without a reason",
+            json["message"]?.text ?? "the node rejected the request without giving a reason",
             hint: json["hint"]?.text,
             exit: Int32(clamping: json["exit"]?.whole ?? 1),
             details: json["details"]

@@ -17,11 +17,12 @@ extension EligibilityDiagnosis: CustomStringConvertible {
     public var description: String {
         switch self {
         case .noRoom:
-            "no room: 'huddle up --detach' starts one that the programs of this user share"
+            "no room: run 'huddle up --detach' to create one for this user's programs"
         case .nodeStopped: "the node was stopped"
-        case .viewNotInstalled: "the room's members are not agreed yet, or too few are in reach"
-        case .refused(let why): "the room of this machine cannot be entered: \(why)"
-        case .disabledByPolicy: "the program takes no part in activities"
+        case .viewNotInstalled:
+            "the room's membership is not established yet, or too few members are reachable"
+        case .refused(let why): "cannot join this machine's room: \(why)"
+        case .disabledByPolicy: "group activities are disabled for this program"
         }
     }
 }

@@ -47,7 +47,7 @@ package enum LocalRoom {
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(HuddleError) -> Node {
         guard let places = Places.ofUser else {
-            throw HuddleError(.system, "it is not known where your files are: HOME is not set")
+            throw HuddleError(.system, "cannot locate your home directory: HOME is not set")
         }
         return try await Node.start(configuration(name, places, adapt))
     }

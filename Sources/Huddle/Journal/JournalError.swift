@@ -38,25 +38,26 @@ extension JournalError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .tooLarge(let size, let limit):
-            "the attachment has \(size) bytes, the limit is \(limit)"
+            "the attachment is too large: \(size) bytes, the limit is \(limit)"
         case .quotaExceeded(let used, let limit):
-            "there are \(used) attachments of \(limit) already: remove some"
+            "the attachment quota is exhausted (\(used) of \(limit)); remove some attachments"
         case .tooFast(let perSecond):
-            "the journal is changed too often: \(perSecond) a second is what the room takes of a node"
-        case .changedWhileReading: "the file changed while it was read: try again"
+            "too many journal changes: the limit is \(perSecond) per second for each node"
+        case .changedWhileReading: "the file changed while it was being read; try again"
         case .unreadable(let errno): "the file cannot be read (errno \(errno))"
         case .noSpace(let needed, let free):
             "the disk is full: \(needed) bytes are needed, \(free) are free"
-        case .noHolder(0): "nobody who is here has the attachment"
+        case .noHolder(0): "no reachable participant has the attachment"
         case .noHolder(let missing):
-            "nobody who is here has all of the attachment: \(missing) chunks of it are missing"
+            "the attachment is incomplete: \(missing) chunks are not available from any "
+                + "reachable participant"
         case .removed: "the attachment was removed"
-        case .badManifest: "the attachment's bytes are not what the journal says of them"
-        case .noRepresentation(let type): "the type cannot be made of '\(type)'"
-        case .metadata(let why): "the metadata cannot be used: \(why)"
+        case .badManifest: "the attachment's content does not match its journal entry"
+        case .noRepresentation(let type): "the requested type cannot be imported from '\(type)'"
+        case .metadata(let why): "invalid metadata: \(why)"
         case .sessionInvalidated(let reason): "\(reason)"
         case .refused(let error): error.description
-        case .cancelled: "it was cancelled"
+        case .cancelled: "the operation was cancelled"
         }
     }
 }

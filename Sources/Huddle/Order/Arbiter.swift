@@ -95,11 +95,12 @@ extension ArbiterError: CustomStringConvertible {
         switch self {
         case .refused(""): "the move was refused while this node was away"
         case .refused(let reason): "the move was refused: \(reason)"
-        case .noArbiter: "the session has no lead, so nobody decides"
+        case .noArbiter: "the session has no lead to decide the move"
         case .tooLarge(let size, let limit):
-            "the move has \(size) bytes, and the limit is \(limit)"
+            "the move is too large: \(size) bytes, the limit is \(limit)"
         case .timedOut:
-            "nobody decided the move in time: is the program of the lead running, and does it decide?"
+            "the move was not decided in time; check that the lead's program is running and "
+                + "deciding moves"
         case .cancelled: "the wait was cancelled; the move may still be accepted"
         case .failed(let error): error.description
         }

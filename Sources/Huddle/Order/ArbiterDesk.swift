@@ -43,7 +43,7 @@ final class ArbiterDesk {
         proposals = []
         for asking in asking {
             asking.fulfil(
-                .failure(.failed(HuddleError(.noSession, "the participation ended meanwhile")))
+                .failure(.failed(HuddleError(.noSession, "this node is no longer in the session")))
             )
         }
         asking = []

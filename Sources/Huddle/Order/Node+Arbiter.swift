@@ -35,7 +35,7 @@ extension Node {
             throw .failed(
                 HuddleError(
                     .tooFast,
-                    "\(Arbiter.waitingLimit) moves wait for their answers already"
+                    "too many pending moves: the limit is \(Arbiter.waitingLimit)"
                 )
             )
         }
@@ -207,7 +207,8 @@ extension MoveDecision {
         case .accept(let result) where result.count > Arbiter.moveLimit:
             .refuseMove(
                 move,
-                note: "its result has \(result.count) bytes, and the limit is \(Arbiter.moveLimit)"
+                note: "the result is too large: \(result.count) bytes, the limit is "
+                    + "\(Arbiter.moveLimit)"
             )
         case .accept(let result):
             .append(LogDraft(number: number, answers: move, payload: result))

@@ -18,14 +18,14 @@ extension Node {
         guard desk.begin(id, payload) else {
             throw HuddleError(
                 .tooFast,
-                "\(SessionLog.pendingLimit) entries wait for their places already",
-                hint: "wait for some of them before you append more"
+                "too many pending log entries: the limit is \(SessionLog.pendingLimit)",
+                hint: "wait for pending appends to complete before appending more"
             )
         }
         do throws(HuddleError) {
             let result = try await submit(command, session: session).result
             guard case .appended(let index, _) = result else {
-                throw HuddleError(.refused, "the room answered with something else: \(result)")
+                throw HuddleError(.refused, "unexpected response from the room: \(result)")
             }
             return LogEntry(id: id, index: index, payload: payload, mover: nil)
         } catch {
@@ -64,7 +64,7 @@ extension Node {
 extension HuddleError {
     static let notJoined = HuddleError(
         .notJoined,
-        "this node is no participant of the session"
+        "this node is not a participant in the session"
     )
 
     /// Whether what was asked for will not happen after all.

@@ -41,8 +41,8 @@ extension Node {
         }
         throw HuddleError(
             .timedOut,
-            "the room's leader does not answer, so nobody knows the session's time",
-            hint: "'huddle status' shows who is reachable"
+            "cannot synchronize the session clock: the room's leader is not responding",
+            hint: "run 'huddle status' to see which members are reachable"
         )
     }
 

@@ -30,13 +30,13 @@ extension Node {
     func sharedState(of session: SessionID) async throws(HuddleError) -> SharedState {
         guard !isStopped else { throw .stopped }
         guard localParticipant(of: session) != nil else {
-            throw HuddleError(.notJoined, "this node is no participant of the session")
+            throw HuddleError(.notJoined, "this node is not a participant in the session")
         }
         let desk = hub(session).state
         guard desk.asking == nil else {
-            throw HuddleError(.refused, "a request for the state is under way")
+            throw HuddleError(.refused, "a state request is already in progress")
         }
-        try take(CommandType.statePace, \.state, "the state was asked for")
+        try take(CommandType.statePace, \.state, "state requests")
         let asking = StateAsking(number: takeRequest(), now: instant)
         desk.asking = asking
         defer { desk.asking = nil }
@@ -59,10 +59,10 @@ extension Node {
             case .silence: continue
             case .cancelled:
                 closeRequest(session, incomplete: nil)
-                throw HuddleError(.cancelled, "the wait was cancelled")
+                throw HuddleError(.cancelled, "the operation was cancelled")
             case .over:
                 throw isStopped
-                    ? .stopped : HuddleError(.noSession, "the participation ended meanwhile")
+                    ? .stopped : HuddleError(.noSession, "this node is no longer in the session")
             }
         }
         closeRequest(session, incomplete: nil)

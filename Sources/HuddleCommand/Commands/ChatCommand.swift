@@ -7,7 +7,7 @@ enum ChatCommand {
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         guard let text = invocation.operands.first else { return try converse(invocation) }
         guard !text.trimmed.isEmpty else {
-            throw .usage("there is nothing to say in an empty text", command: "chat")
+            throw .usage("the message is empty", command: "chat")
         }
         let answer = try invocation.ask("chat.send", [.text("text", text)], within: .seconds(45))
         invocation.show(answer, Style.dim(receipt(answer)))
@@ -21,16 +21,18 @@ enum ChatCommand {
         let missed = (answer["missed"]?.elements ?? []).map { $0.text?.printable ?? "-" }
         var parts: [String] = []
         if !delivered.isEmpty { parts.append("delivered to \(delivered.joined(separator: ", "))") }
-        if !missed.isEmpty { parts.append("not to \(missed.joined(separator: ", "))") }
+        if !missed.isEmpty { parts.append("not delivered to \(missed.joined(separator: ", "))") }
         return parts.isEmpty
-            ? "nobody else is in the room to hear it" : parts.joined(separator: "; ")
+            ? "not delivered: no other members are in the room" : parts.joined(separator: "; ")
     }
 
     private static func converse(_ invocation: Invocation) throws(Failure) -> Int32 {
         let client = try invocation.connect()
         _ = try client.ask("subscribe", [.text("topic", "chat")], within: .seconds(30))
         if !invocation.wantsJSON, Terminal.isInteractive {
-            Terminal.print(Style.dim("you are in the chat; type a line to send it, Ctrl-D to end"))
+            Terminal.print(
+                Style.dim("joined the chat; type a line to send it, or press Ctrl-D to exit")
+            )
         }
         var typed: [UInt8] = []
         var isOpen = true

@@ -11,7 +11,7 @@ enum Detached {
         if let reason = whyNotWritable(places.state) {
             throw Failure(
                 "file",
-                "the node's log cannot be kept in \(places.state): \(reason)",
+                "cannot create the node's log in \(places.state): \(reason)",
                 exit: ExitCode.usage
             )
         }
@@ -46,8 +46,8 @@ enum Detached {
             child.signal(SIGTERM)
             throw Failure(
                 "notReady",
-                "the node did not become ready",
-                hint: "its log is \(log)"
+                "the node failed to start",
+                hint: "see the log at \(log)"
             )
         }
         if let error = answer["error"] {

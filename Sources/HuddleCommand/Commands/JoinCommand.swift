@@ -13,7 +13,7 @@ enum JoinCommand {
         } catch {
             var failure = Failure(ControlFailure(error))
             if target.hasPrefix("huddle:"), !target.contains("&") {
-                failure.hint = "a shell ends a link at '&': put it between quotation marks"
+                failure.hint = "quote the link: the shell treats '&' as the end of a command"
             }
             throw failure
         }
@@ -26,10 +26,10 @@ enum JoinCommand {
             guard error.code == "notRunning" else { throw error }
             throw Failure(
                 "notRunning",
-                "no node is running here that could join",
+                "cannot join: no node is running",
                 hint:
-                    "start one first: 'huddle up --detach --no-room', then join again; the code is "
-                    + "not used up",
+                    "run 'huddle up --detach --no-room', then join again; the code has not "
+                    + "been used",
                 exit: ExitCode.unreachable
             )
         }
@@ -38,7 +38,7 @@ enum JoinCommand {
         let names = (answer["members"]?.elements ?? []).map { $0.text?.printable ?? "-" }
         invocation.show(
             answer,
-            "\(Style.green("✓")) in room \(Style.bold(answer.shown("room"))) with "
+            "\(Style.green("✓")) joined room \(Style.bold(answer.shown("room"))) with "
                 + names.joined(separator: ", ")
         )
         return ExitCode.success
@@ -51,7 +51,7 @@ enum JoinCommand {
             invocation.value("--link-fd"),
         ].compactMap { $0 }
         guard sources.count <= 1 else {
-            throw .usage("give one of CODE, --link-file and --link-fd", command: "join")
+            throw .usage("specify only one of CODE, --link-file and --link-fd", command: "join")
         }
         if let word = invocation.operands.first {
             try refuseReusableLink(word, command: "join")
@@ -73,7 +73,7 @@ enum JoinCommand {
         let line = withoutEcho { readLine() }
         Terminal.print()
         guard let line, !line.isEmpty else {
-            throw .usage("nothing was typed", command: "join")
+            throw .usage("no code or link was entered", command: "join")
         }
         return line
     }
@@ -93,7 +93,11 @@ enum JoinCommand {
     private static func read(_ descriptor: Int32, name: String) throws(Failure) -> String {
         // A link with all its hints has less than 400 bytes.
         guard let bytes = readSome(descriptor), !bytes.isEmpty else {
-            throw Failure("file", "there is nothing to read in \(name)", exit: ExitCode.usage)
+            throw Failure(
+                "file",
+                "cannot read a code or link from \(name): it is empty or unreadable",
+                exit: ExitCode.usage
+            )
         }
         let text = String(decoding: bytes, as: UTF8.self)
         let line = text.split(whereSeparator: \.isNewline).first.map(String.init) ?? ""
@@ -106,9 +110,10 @@ enum JoinCommand {
         guard word.hasPrefix("huddle:"), isReusable else { return }
         overwriteArguments()
         throw .usage(
-            "a reusable link is a lasting secret and must not stand in the argument list, "
-                + "which others can read",
-            hint: "use 'huddle join' with --link-file FILE, --link-fd N, or alone, and paste it",
+            "a reusable link is a long-lived secret and cannot be passed as an argument, "
+                + "where other users can read it",
+            hint: "use 'huddle join' with --link-file FILE or --link-fd N, or run it "
+                + "without arguments and paste the link",
             command: command
         )
     }

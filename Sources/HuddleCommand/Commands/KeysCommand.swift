@@ -16,7 +16,8 @@ enum KeysCommand {
             try expect(invocation, count: 1)
             let identity = try make(path)
             let fingerprint = identity.nodeID.fingerprint
-            let text = "\(Style.green("✓")) a new identity\n\(Style.bold(fingerprint))\n\(path)"
+            let text =
+                "\(Style.green("✓")) created a new identity\n\(Style.bold(fingerprint))\n\(path)"
             report(invocation, ["fingerprint": .string(fingerprint), "path": .string(path)], text)
         case "verify"?: try verify(invocation, path)
         default:
@@ -31,7 +32,7 @@ enum KeysCommand {
     private static func expect(_ invocation: Invocation, count: Int) throws(Failure) {
         guard invocation.operands.count == count else {
             throw .usage(
-                "'huddle keys \(invocation.operands[0])' takes nothing more",
+                "'huddle keys \(invocation.operands[0])' takes no arguments",
                 command: "keys"
             )
         }
@@ -42,15 +43,15 @@ enum KeysCommand {
         let text = invocation.operands.dropFirst().joined()
         guard let wanted = NodeID(fingerprint: text) else {
             throw .usage(
-                "that is no full fingerprint: it has 52 symbols",
-                hint: "'huddle keys' on the other machine shows it",
+                "invalid fingerprint: a full fingerprint has 52 characters",
+                hint: "run 'huddle keys' on the other machine to show it",
                 command: "keys"
             )
         }
         let answer = try invocation.ask("keys.verify", [.text("fingerprint", wanted.fingerprint)])
         let isLocal = answer["isLocal"]?.flag == true
         let name = answer.shown("name")
-        let text2 = isLocal ? "that is this node itself" : "it is \(Style.bold(name))"
+        let text2 = isLocal ? "this node" : "member \(Style.bold(name))"
         report(invocation, answer.report, "\(Style.green("✓")) the fingerprint matches: \(text2)")
     }
 

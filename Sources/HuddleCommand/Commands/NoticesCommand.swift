@@ -8,7 +8,10 @@ enum NoticesCommand {
         var members = [JSON.Member("isAccepted", .bool(verb == "accept"))]
         if let number = invocation.operands.dropFirst().first {
             guard let number = Int64(number), number > 0 else {
-                throw .usage("'\(number.printable)' is no number of a notice", command: "notices")
+                throw .usage(
+                    "'\(number.printable)' is not a valid notice number",
+                    command: "notices"
+                )
             }
             members.append(JSON.Member("number", .integer(number)))
         }
@@ -16,7 +19,7 @@ enum NoticesCommand {
         let word = verb == "accept" ? "accepted" : "declined"
         invocation.show(
             answer,
-            "\(word): \(answer.shown("text")); \(answer.shown("who")) was told"
+            "\(word): \(answer.shown("text")); \(answer.shown("who")) was notified"
         )
         return ExitCode.success
     }
@@ -30,7 +33,7 @@ enum NoticesCommand {
         }
         invocation.show(
             answer,
-            lines.isEmpty ? "nobody has told the room anything" : lines.joined(separator: "\n")
+            lines.isEmpty ? "no notices" : lines.joined(separator: "\n")
         )
         return ExitCode.success
     }

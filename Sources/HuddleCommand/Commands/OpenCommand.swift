@@ -36,20 +36,21 @@ enum OpenCommand {
         guard let first = named.first else {
             throw Failure(
                 name == nil ? "noAddress" : "noSession",
-                name.map { "there is no session '\($0.printable)'" }
-                    ?? "no session that runs names an address",
-                hint: "'huddle sessions' lists what runs"
+                name.map { "no such session: '\($0.printable)'" }
+                    ?? "no active session has a web address",
+                hint: "run 'huddle sessions' to list the active sessions"
             )
         }
         guard named.count == 1 else {
             throw .usage(
-                "\(named.count) sessions could be meant",
-                hint: "name one: " + named.map { $0.shown("id").prefix(8) }.joined(separator: ", "),
+                "\(named.count) sessions match",
+                hint: "specify one of: "
+                    + named.map { $0.shown("id").prefix(8) }.joined(separator: ", "),
                 command: "open"
             )
         }
         guard first["fallbackURL"] != nil else {
-            throw Failure("noAddress", "'\(first.shown("activity"))' names no address")
+            throw Failure("noAddress", "'\(first.shown("activity"))' has no web address")
         }
         return first
     }
@@ -62,9 +63,9 @@ enum OpenCommand {
         do {
             return try rules.url(text).absoluteString
         } catch .rejected(let url, let reason) {
-            throw Failure("unsafeAddress", "'\(url.printable)' is not opened: \(reason)")
+            throw Failure("unsafeAddress", "refusing to open '\(url.printable)': \(reason)")
         } catch {
-            throw Failure("unsafeAddress", "the address is not opened: \(error)")
+            throw Failure("unsafeAddress", "refusing to open the address: \(error)")
         }
     }
 
@@ -97,9 +98,9 @@ enum OpenCommand {
         throw Failure(
             "notOpened",
             process.terminationStatus == 127
-                ? "there is no xdg-open on this machine"
-                : "xdg-open ended with \(process.terminationStatus)",
-            hint: "the address is \(url)",
+                ? "xdg-open is not installed"
+                : "xdg-open exited with status \(process.terminationStatus)",
+            hint: "open \(url) in a browser",
             exit: process.terminationStatus == 127 ? ExitCode.unsupported : ExitCode.failure
         )
     }

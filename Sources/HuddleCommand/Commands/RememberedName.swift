@@ -13,7 +13,7 @@ enum RememberedName {
             invocation.value("--name") ?? environment("HUDDLE_NAME") ?? load(places) ?? usual
         guard isName(name) else {
             throw .usage(
-                "a name has 1 to 64 bytes and no control characters",
+                "a name must be 1 to 64 bytes long, without control characters",
                 command: invocation.command.name
             )
         }
@@ -45,7 +45,7 @@ enum RememberedName {
                 options: .atomic
             )
         } catch {
-            Terminal.log("the name is not remembered: \(path(places)): \(error)")
+            Terminal.log("cannot save the name to \(path(places)): \(error)")
         }
     }
 

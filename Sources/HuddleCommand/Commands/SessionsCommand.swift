@@ -11,7 +11,7 @@ enum SessionsCommand {
         }
         let sessions = answer["sessions"]?.elements ?? []
         guard !sessions.isEmpty else {
-            Terminal.print("nothing is done together; 'huddle start IDENTIFIER' starts an activity")
+            Terminal.print("no active sessions; start one with 'huddle start IDENTIFIER'")
             return ExitCode.success
         }
         var grid = Grid(["activity", "title", "lead", "participants", "session"])
@@ -22,7 +22,7 @@ enum SessionsCommand {
             grid.add([
                 session.shown("activity"), session.shown("title"),
                 session.shown("lead"),
-                participants.isEmpty ? "nobody yet" : participants.joined(separator: ", "),
+                participants.isEmpty ? "none" : participants.joined(separator: ", "),
                 String(session.shown("id").prefix(8)),
             ])
         }

@@ -12,9 +12,9 @@ enum LeaveCommand {
     private static func words(_ answer: JSON) -> String {
         let room = Style.bold(answer.shown("room"))
         return switch answer["stopped"]?.text {
-        case "joining": "stopped looking for the room; this node is in no room"
-        case "resuming": "stopped looking for room \(room), and left it; its keys are forgotten"
-        default: "left room \(room); its keys are forgotten"
+        case "joining": "cancelled the join attempt; this node is not in a room"
+        case "resuming": "stopped reconnecting and left room \(room); its keys were deleted"
+        default: "left room \(room); its keys were deleted"
         }
     }
 }
@@ -27,8 +27,8 @@ enum AdoptCommand {
         invocation.show(
             answer,
             answer["wasPrimary"]?.flag == true
-                ? "this side is the room's primary one already; nothing to do"
-                : "this side is the room from now on: 'huddle status' shows its view"
+                ? "this partition is already the primary; nothing to do"
+                : "this partition is now the primary; run 'huddle status' to see its members"
         )
         return ExitCode.success
     }
@@ -49,10 +49,10 @@ enum DownCommand {
                 break
             }
         }
-        let brings = answer["resumes"]?.text == nil ? "it" : "it and its room"
-        var text = "the node is down; 'huddle up' brings \(brings) back"
+        let brings = answer["resumes"]?.text == nil ? "it" : "it and resume its room"
+        var text = "the node has stopped; run 'huddle up' to restart \(brings)"
         if answer["losesValues"]?.flag == true {
-            text += "\n  but not the room's values: nobody else was there to keep them"
+            text += "\n  the room's values are lost: no other member was online to keep them"
         }
         invocation.show(answer, text)
         return ExitCode.success
@@ -71,7 +71,8 @@ enum FaultCommand {
         case "set":
             guard text != nil || !cuts.isEmpty else {
                 throw .usage(
-                    "'huddle fault set' needs a text such as 'loss 5% delay 20ms', or --cut PEER",
+                    "'huddle fault set' needs conditions such as 'loss 5% delay 20ms', or "
+                        + "--cut PEER",
                     command: "fault"
                 )
             }
@@ -81,7 +82,10 @@ enum FaultCommand {
             if !cuts.isEmpty { members.append(JSON.Member("cut", .array(cuts.map(JSON.string)))) }
         default:
             guard text == nil, cuts.isEmpty, !invocation.has("--to") else {
-                throw .usage("'huddle fault \(verb)' takes nothing more", command: "fault")
+                throw .usage(
+                    "'huddle fault \(verb)' does not take conditions, --to or --cut",
+                    command: "fault"
+                )
             }
         }
         let answer = try invocation.ask("fault.\(verb)", members)
@@ -94,13 +98,13 @@ enum FaultCommand {
         let cuts = (answer["cuts"]?.elements ?? []).compactMap(\.text)
         let rules = answer["rules"]?.elements ?? []
         guard !conditions.isEmpty || !cuts.isEmpty || !rules.isEmpty else {
-            return "no fault: every datagram passes"
+            return "no faults are being injected"
         }
         var lines: [String] = []
         if !conditions.isEmpty { lines.append("every link: \(conditions)") }
         for rule in rules { lines.append("to \(rule.shown("to")): \(conditionsText(rule))") }
         for cut in cuts { lines.append("cut off: \(cut)") }
-        lines.append(Style.dim("'huddle fault clear' heals everything"))
+        lines.append(Style.dim("run 'huddle fault clear' to remove all faults"))
         return lines.joined(separator: "\n")
     }
 

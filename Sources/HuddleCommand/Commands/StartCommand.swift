@@ -6,7 +6,10 @@ enum StartCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         guard !invocation.operands[0].isEmpty else {
-            throw .usage("an activity has a name, such as org.example.draw", command: "start")
+            throw .usage(
+                "the activity identifier is empty; use one such as org.example.draw",
+                command: "start"
+            )
         }
         var members = [JSON.Member.text("activity", invocation.operands[0])]
         if let title = invocation.value("--title") { members.append(.text("title", title)) }
@@ -15,8 +18,9 @@ enum StartCommand {
         invocation.show(
             answer,
             answer["isNew"]?.flag == false
-                ? "the same runs already: \(answer.shown("activity"))"
-                : "started \(answer.shown("activity")); programs that know it are offered the session"
+                ? "already running: \(answer.shown("activity"))"
+                : "started \(answer.shown("activity")); the session is offered to programs "
+                    + "that support this activity"
         )
         return ExitCode.success
     }
@@ -31,7 +35,7 @@ enum StartCommand {
         }
         if let field = fields.first {
             throw .usage(
-                "--payload has the whole value: '\(field.printable)' has no place beside it",
+                "--payload cannot be combined with the field '\(field.printable)'",
                 command: "start"
             )
         }
@@ -41,14 +45,14 @@ enum StartCommand {
     private static func pair(_ field: String) throws(Failure) -> JSON.Member {
         let parts = field.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else {
-            throw .usage("'\(field.printable)' is no KEY=VALUE", command: "start")
+            throw .usage("'\(field.printable)' is not of the form KEY=VALUE", command: "start")
         }
         return .text(String(parts[0]), String(parts[1]))
     }
 
     /// The JSON of a file; `-` is the standard input.
     private static func read(_ path: String) throws(Failure) -> JSON {
-        let name = path == "-" ? "the standard input" : path.printable
+        let name = path == "-" ? "standard input" : path.printable
         let descriptor = path == "-" ? 0 : openForReading(path)
         guard let descriptor else {
             throw Failure(
@@ -69,18 +73,18 @@ enum StartCommand {
             bytes += more
         }
         guard bytes.count <= limit else {
-            throw Failure("file", "\(name) has more than \(limit) bytes", exit: ExitCode.usage)
+            throw Failure("file", "\(name) is larger than \(limit) bytes", exit: ExitCode.usage)
         }
         do {
             return try JSONReader.read(bytes)
         } catch {
             let reason =
                 switch error {
-                case .unexpected(let offset): "something else was expected at byte \(offset)"
+                case .unexpected(let offset): "syntax error at byte \(offset)"
                 case .tooDeep(let offset):
-                    "it nests more than \(JSONReader.depthMaximum) deep at byte \(offset)"
+                    "nesting exceeds \(JSONReader.depthMaximum) levels at byte \(offset)"
                 }
-            throw Failure("file", "\(name) is no JSON: \(reason)", exit: ExitCode.usage)
+            throw Failure("file", "\(name) is not valid JSON: \(reason)", exit: ExitCode.usage)
         }
     }
 }

@@ -23,20 +23,21 @@ enum StatusCommand {
         ]
         guard let room = status["room"], room != .null else {
             lines.append(
-                "\(label("room"))in none: 'huddle join CODE', or 'huddle down' and 'huddle up --room NAME'"
+                "\(label("room"))none; run 'huddle join CODE', or 'huddle down' and 'huddle "
+                    + "up --room NAME'"
             )
             return (lines + faults(status)).joined(separator: "\n")
         }
         let phase = room.shown("phase")
         guard phase != "left" else {
-            lines.append("\(label("room"))in none: \(Style.yellow(room.shown("reason")))")
+            lines.append("\(label("room"))none: \(Style.yellow(room.shown("reason")))")
             return (lines + faults(status)).joined(separator: "\n")
         }
         guard phase != "connecting" else {
             let name = room["name"]?.text ?? ""
             let sought =
-                name.isEmpty ? "the room of an invitation" : "room \(Style.bold(name.printable))"
-            lines.append("\(label("room"))in none yet: looking for \(sought)")
+                name.isEmpty ? "the inviting node's room" : "room \(Style.bold(name.printable))"
+            lines.append("\(label("room"))none yet: looking for \(sought)")
             return (lines + faults(status)).joined(separator: "\n")
         }
         let all = room["members"]?.elements ?? []
@@ -50,15 +51,16 @@ enum StatusCommand {
             head +=
                 isPrimary
                 ? Style.dim("primary")
-                : Style.yellow("not the primary side") + "; if nobody is missing: 'huddle adopt'"
+                : Style.yellow("not the primary partition")
+                    + "; if no member is missing, run 'huddle adopt'"
         }
         if let have = room["suspended"]?["have"]?.whole,
             let need = room["suspended"]?["need"]?.whole
         {
-            head += "  " + Style.yellow("suspended: \(have) in reach, it takes \(need)")
+            head += "  " + Style.yellow("suspended: \(have) reachable, \(need) required")
         } else if room["epoch"]?.text == nil {
-            head += "  " + Style.yellow("suspended: nobody in reach knows what it had decided")
-            head += "; if all were down at once: 'huddle adopt'"
+            head += "  " + Style.yellow("suspended: no reachable member has the room's state")
+            head += "; if all members were down at once, run 'huddle adopt'"
         }
         lines.append(head)
         for member in members { lines.append("        " + line(member)) }
@@ -82,7 +84,8 @@ enum StatusCommand {
         if let count = room["conflicts"]?.whole, count > 0 {
             let things = count == 1 ? "1 conflict" : "\(count) conflicts"
             lines.append(
-                "\(label("open"))\(Style.yellow(things)) of a healed split: 'huddle values conflicts'"
+                "\(label("open"))\(Style.yellow(things)) after a merge; run 'huddle values "
+                    + "conflicts'"
             )
         }
         return (lines + faults(status)).joined(separator: "\n")
@@ -142,7 +145,7 @@ enum PeersCommand {
         }
         let peers = answer["peers"]?.elements ?? []
         guard !peers.isEmpty else {
-            Terminal.print("nobody else is here; 'huddle invite' gives a code for a guest")
+            Terminal.print("no peers; run 'huddle invite' to invite one")
             return ExitCode.success
         }
         var grid = Grid([

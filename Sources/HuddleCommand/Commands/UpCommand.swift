@@ -33,10 +33,10 @@ enum UpCommand {
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
         guard !(invocation.has("--room") && invocation.has("--no-room")) else {
-            throw .usage("--room and --no-room exclude each other", command: "up")
+            throw .usage("--room and --no-room are mutually exclusive", command: "up")
         }
         if let room = invocation.value("--room"), room.trimmed.isEmpty || room.utf8.count > 64 {
-            throw .usage("a room's name has 1 to 64 bytes", command: "up")
+            throw .usage("a room name must be 1 to 64 bytes long", command: "up")
         }
         _ = try policy(invocation)
         let text = invocation.all("--fault").joined(separator: " ")
@@ -60,15 +60,15 @@ enum UpCommand {
             throw .usage(error.description, command: "up")
         }
         guard !invocation.has("--policy") || invocation.has("--room") else {
-            throw .usage("--policy is of a new room: name it with --room", command: "up")
+            throw .usage("--policy applies only to a new room and requires --room", command: "up")
         }
         switch invocation.value("--policy") {
         case "majority"?: return .majority(survivor: survivor)
         case nil where survivor == nil, "available"? where survivor == nil: return .available
         case nil, "available"?:
-            throw .usage("--survivor belongs to --policy majority", command: "up")
+            throw .usage("--survivor requires --policy majority", command: "up")
         case let other?:
-            throw .usage("--policy: '\(other)' is neither available nor majority", command: "up")
+            throw .usage("--policy must be available or majority, not '\(other)'", command: "up")
         }
     }
 
@@ -115,9 +115,9 @@ enum UpCommand {
         }
         let code = await ending.wait()
         if code != ExitCode.success {
-            Terminal.log("leaving…")
+            Terminal.log("shutting down…")
         } else if invocation.has("--ready-descriptor") {
-            Terminal.log("going down, as asked")
+            Terminal.log("shutting down on request")
         }
         await node.stop()
         await server.stop()
@@ -213,18 +213,20 @@ struct Greeting: Sendable {
         if let room {
             let shown = Style.bold(room.isEmpty ? "(name not known yet)" : room.printable)
             if isNew {
-                lines.append("  new room \(shown): 'huddle invite' gives a code for a guest")
+                lines.append("  new room \(shown); run 'huddle invite' to invite others")
             } else if others.isEmpty {
-                lines.append("  back in room \(shown); nobody else is near yet")
+                lines.append("  resumed room \(shown); no other members are reachable yet")
             } else {
                 let names = others.map(\.printable).joined(separator: ", ")
-                lines.append("  back in room \(shown) with \(names)")
+                lines.append("  resumed room \(shown) with \(names)")
             }
         } else {
-            lines.append("  in no room: 'huddle join CODE' enters one")
+            lines.append("  not in a room; join one with 'huddle join CODE'")
         }
         if isForeground {
-            lines.append(Style.dim("  Ctrl-C stops it; use another terminal to talk to it"))
+            lines.append(
+                Style.dim("  press Ctrl-C to stop; run other commands in another terminal")
+            )
         }
         return lines.joined(separator: "\n")
     }

@@ -7,21 +7,24 @@ extension ValuesCommand {
         let about = invocation.value("--about") ?? "value"
         guard ["value", "activity", "ending", "session"].contains(about) else {
             throw .usage(
-                "'\(about.printable)' is no subject of a conflict",
-                hint: "it is value, activity, ending or session",
+                "unknown conflict subject '\(about.printable)'",
+                hint: "use value, activity, ending or session",
                 command: "values"
             )
         }
         let options = ["--if-revision", "--expect", "--if-absent"].filter(invocation.has)
         if let name = options.first {
-            throw .usage("\(name) has no meaning for 'values conflicts'", command: "values")
+            throw .usage("\(name) cannot be used with 'values conflicts'", command: "values")
         }
         var members: [JSON.Member] = []
         if let session = invocation.value("--session") { members.append(.text("session", session)) }
         if invocation.has("--local") { members.append(JSON.Member("local", true)) }
         guard words.first != nil else {
             guard !invocation.has("--about") else {
-                throw .usage("--about needs 'huddle values conflicts ack'", command: "values")
+                throw .usage(
+                    "--about can only be used with 'huddle values conflicts ack'",
+                    command: "values"
+                )
             }
             let answer = try invocation.ask("values.conflicts", members)
             invocation.show(answer, text(answer))
@@ -29,11 +32,11 @@ extension ValuesCommand {
         }
         guard words.first == "ack", words.count == (about == "value" ? 2 : 1) else {
             let form = about == "value" ? "ack KEY" : "ack --about \(about)"
-            throw .usage("it is 'huddle values conflicts \(form)'", command: "values")
+            throw .usage("expected 'huddle values conflicts \(form)'", command: "values")
         }
         members += [.text("about", about), .text("key", words.dropFirst().first ?? "")]
         let answer = try invocation.ask("values.acknowledge", members)
-        invocation.show(answer, "settled")
+        invocation.show(answer, "acknowledged")
         return ExitCode.success
     }
 
@@ -44,7 +47,9 @@ extension ValuesCommand {
         var paragraphs = conflicts.map(paragraph)
         if paragraphs.isEmpty { paragraphs.append("no conflicts") }
         if unlisted > 0 {
-            paragraphs.append(Style.yellow("\(unlisted) more found no place and are not kept"))
+            paragraphs.append(
+                Style.yellow("\(unlisted) more not recorded: the conflict list is full")
+            )
         }
         return paragraphs.joined(separator: "\n")
     }
@@ -60,12 +65,13 @@ extension ValuesCommand {
         var grid = Grid()
         grid.add([
             Style.dim("  before"),
-            value(conflict["base"]?["value"], nothing: "nothing, or not known"),
+            value(conflict["base"]?["value"], nothing: "(unset or unknown)"),
         ])
         grid.add(line("kept", conflict["kept"] ?? .null, about))
         for side in conflict["lost"]?.elements ?? [] { grid.add(line("lost", side, about)) }
         return about == "ending"
-            ? "\(head)\n  one side had ended it; it goes on, since the other side went on with it"
+            ? "\(head)\n  one partition ended the session; it remains active because the "
+                + "other kept using it"
             : "\(head)\n\(grid.text)"
     }
 

@@ -9,7 +9,7 @@ enum ValuesCommand {
         let verb = words[0]
         guard verb != "conflicts" else { return try conflicts(invocation) }
         guard !invocation.has("--about") else {
-            throw .usage("--about has no meaning for 'values \(verb)'", command: "values")
+            throw .usage("--about cannot be used with 'values \(verb)'", command: "values")
         }
         let needs = ["get": 2...2, "set": 3...3, "list": 1...1, "delete": 2...2, "watch": 1...2]
         guard let count = needs[verb], count.contains(words.count) else {
@@ -17,10 +17,10 @@ enum ValuesCommand {
                 "get": "get KEY", "set": "set KEY VALUE", "list": "list", "delete": "delete KEY",
                 "watch": "watch [KEY]",
             ]
-            throw .usage("it is 'huddle values \(forms[verb] ?? verb)'", command: "values")
+            throw .usage("expected 'huddle values \(forms[verb] ?? verb)'", command: "values")
         }
         if words.count > 1, !(1...Limits.keyBytes).contains(words[1].utf8.count) {
-            throw .usage("a key has 1 to \(Limits.keyBytes) bytes", command: "values")
+            throw .usage("a key must be 1 to \(Limits.keyBytes) bytes long", command: "values")
         }
         var members: [JSON.Member] = [.text("session", invocation.value("--session") ?? "room")]
         if words.count > 1 { members.append(.text("key", words[1])) }
@@ -34,7 +34,7 @@ enum ValuesCommand {
         } catch {
             guard invocation.has("--if-absent"), error.code == "conflict" else { throw error }
             var failure = error
-            failure.message = "there is a value already"
+            failure.message = "the key already has a value"
             throw failure
         }
         guard !invocation.wantsJSON else {
@@ -58,18 +58,21 @@ enum ValuesCommand {
         let names = ["--if-revision", "--expect", "--if-absent"].filter(invocation.has)
         guard let name = names.first else { return [] }
         guard names.count == 1 else {
-            throw .usage("give one of \(names.joined(separator: " and "))", command: "values")
+            throw .usage(
+                "specify only one of \(names.joined(separator: " and "))",
+                command: "values"
+            )
         }
         guard verb == "set" || verb == "delete" && name != "--if-absent" else {
-            throw .usage("\(name) has no meaning for 'values \(verb)'", command: "values")
+            throw .usage("\(name) cannot be used with 'values \(verb)'", command: "values")
         }
         switch name {
         case "--if-revision":
             let text = invocation.value(name) ?? ""
             guard Revision(text) != nil else {
                 throw .usage(
-                    "'\(text.printable)' is no revision",
-                    hint: "'huddle values get KEY --json' shows it",
+                    "'\(text.printable)' is not a valid revision",
+                    hint: "run 'huddle values get KEY --json' to see the current revision",
                     command: "values"
                 )
             }
@@ -82,7 +85,7 @@ enum ValuesCommand {
     private static func list(_ answer: JSON) {
         let values = answer["values"]?.elements ?? []
         guard !values.isEmpty else {
-            return Terminal.print("no values yet; 'huddle values set KEY VALUE' writes one")
+            return Terminal.print("no values; set one with 'huddle values set KEY VALUE'")
         }
         var grid = Grid()
         for value in values {

@@ -13,7 +13,7 @@ enum ControlSocketPath {
         guard let places = Places.ofUser else {
             throw Failure(
                 "noHome",
-                "it is not known where your files are: HOME is not set",
+                "cannot locate your home directory: HOME is not set",
                 hint: "set HOME, or XDG_DATA_HOME, XDG_STATE_HOME and XDG_CACHE_HOME",
                 exit: ExitCode.unsupported
             )

@@ -35,8 +35,8 @@ extension ControlFailure {
                 "conflict",
                 error.description,
                 hint: current == nil
-                    ? "'huddle values set KEY VALUE --if-absent' writes the first one"
-                    : "read it again and decide: 'huddle values get KEY'",
+                    ? "create it with 'huddle values set KEY VALUE --if-absent'"
+                    : "read the current value with 'huddle values get KEY', then try again",
                 details: ["current": current.map { .string($0.description) } ?? .null]
             )
         case .tooLarge: self.init("tooLarge", error.description)

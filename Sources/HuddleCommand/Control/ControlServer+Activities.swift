@@ -65,7 +65,7 @@ extension ControlFailure {
         case ActivationError.tooLarge(let field, let size, let limit):
             self.init(
                 "tooLarge",
-                "the activity's \(field) has \(size) bytes, the limit is \(limit)",
+                "the activity's \(field) is too large: \(size) bytes, the limit is \(limit)",
                 exit: 2
             )
         case ActivationError.encoding(let what, let path):

@@ -38,7 +38,7 @@ extension ControlServer {
         default:
             throw ControlFailure(
                 "request",
-                "there is no topic '\(topic)'; it is chat, invites, notices, room or values",
+                "unknown topic '\(topic)'; use chat, invites, notices, room or values",
                 exit: 2
             )
         }
@@ -70,7 +70,7 @@ extension ControlServer {
     func sendChat(_ request: ControlRequest) async throws(ControlFailure) -> [JSON.Member] {
         let text = try request.text("text")
         guard text.utf8.count <= 8192 else {
-            throw ControlFailure("tooLarge", "a chat line has at most 8192 bytes", exit: 2)
+            throw ControlFailure("tooLarge", "a chat message must be at most 8192 bytes", exit: 2)
         }
         let session = try await enterChat()
         await waitForListeners(session)

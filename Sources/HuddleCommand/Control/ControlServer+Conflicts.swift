@@ -22,7 +22,7 @@ extension ControlServer {
         let key = try request.optionalText("key") ?? ""
         let about = try request.optionalText("about") ?? "value"
         guard let subject = Conflict.Subject.allCases.first(where: { word($0) == about }) else {
-            throw ControlFailure("request", "'\(about)' is no subject of a conflict", exit: 2)
+            throw ControlFailure("request", "unknown conflict subject '\(about)'", exit: 2)
         }
         let meant = try await conflicts(request, room).filter {
             // Bytes, as the room compares them: equal text may be two keys.
@@ -32,16 +32,16 @@ extension ControlServer {
             throw ControlFailure(
                 "noConflict",
                 subject == .value
-                    ? "there is no conflict about '\(key)', or it is settled already"
-                    : "there is no conflict about a session's \(about), or it is settled already",
-                hint: "'huddle values conflicts' lists them"
+                    ? "no unresolved conflict for '\(key)'"
+                    : "no unresolved conflict with the subject '\(about)'",
+                hint: "run 'huddle values conflicts' to list the conflicts"
             )
         }
         guard meant.count == 1 else {
             throw ControlFailure(
                 "ambiguous",
-                "\(meant.count) sessions have such a conflict",
-                hint: "--session says which one is meant"
+                "\(meant.count) sessions have a matching conflict",
+                hint: "select one with --session"
             )
         }
         do {

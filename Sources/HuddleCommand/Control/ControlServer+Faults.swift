@@ -66,17 +66,18 @@ extension ControlServer {
                     throw ControlFailure(
                         "noPeer",
                         named.isEmpty
-                            ? "'\(text)' is no port, address, fingerprint or name of a member"
-                            : "'\(text)' means more than one member",
-                        hint: "'huddle peers' lists them",
+                            ? "'\(text)' is not a port, an address, or a member's "
+                                + "fingerprint or name"
+                            : "'\(text)' matches more than one member",
+                        hint: "run 'huddle peers' to list the peers",
                         exit: 2
                     )
                 }
                 guard !named[0].isLocal else {
                     throw ControlFailure(
                         "noPeer",
-                        "'\(text)' is this node itself, and a fault is between two nodes",
-                        hint: "'huddle peers' lists the others",
+                        "'\(text)' is this node; specify a peer",
+                        hint: "run 'huddle peers' to list the peers",
                         exit: 2
                     )
                 }

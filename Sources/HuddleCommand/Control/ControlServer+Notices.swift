@@ -64,8 +64,8 @@ struct NoticeLog {
         let number = notice["number"]?.whole ?? 0
         let hint =
             notice["isAnswered"]?.flag == true
-            ? "answered" : "'huddle notices accept \(number)' starts it"
-        return "\(notice.shown("who")) invites to '\(notice.shown("text"))' (\(hint))"
+            ? "answered" : "start it with 'huddle notices accept \(number)'"
+        return "\(notice.shown("who")) invited you to '\(notice.shown("text"))' (\(hint))"
     }
 }
 
@@ -87,7 +87,7 @@ extension ControlServer {
             return Terminal.log(NoticeLog.words(notice))
         }
         guard number == NoticeLog.logged else { return }
-        Terminal.log("no more notices are written here; 'huddle notices' lists the newest")
+        Terminal.log("further notices are not logged; run 'huddle notices' to list the latest")
     }
 
     func listNotices() -> [JSON.Member] {
@@ -101,21 +101,21 @@ extension ControlServer {
         guard let entry = notices.invitation(number) else {
             throw ControlFailure(
                 "noInvitation",
-                number.map { "there is no invitation \($0)" }
-                    ?? "nobody has invited to anything",
-                hint: "'huddle notices' lists what came"
+                number.map { "no such invitation: \($0)" }
+                    ?? "there is no invitation to answer",
+                hint: "run 'huddle notices' to list the notices"
             )
         }
         do {
             try await room.answer(entry.notice, accepting: try request.flag("isAccepted"))
         } catch MessengerError.notDelivered(let failures) where failures.isEmpty {
-            throw ControlFailure("gone", "'\(entry.notice.who)' is not in the room any more")
+            throw ControlFailure("gone", "'\(entry.notice.who)' is no longer in the room")
         } catch let error as MessengerError {
             throw ControlFailure(error)
         } catch let error as ControlFailure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
         notices.noteAnswer(entry.number)
         return [

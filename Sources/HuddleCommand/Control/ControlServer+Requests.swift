@@ -42,7 +42,7 @@ extension ControlServer {
         default:
             throw ControlFailure(
                 "request",
-                request.op.isEmpty ? "a request names its 'op'" : "there is no op '\(request.op)'",
+                request.op.isEmpty ? "the request has no 'op'" : "unknown op '\(request.op)'",
                 exit: 2
             )
         }
@@ -74,8 +74,8 @@ extension ControlServer {
         guard let wanted = NodeID(fingerprint: text) else {
             throw ControlFailure(
                 "mistyped",
-                "that is no full fingerprint: it has 52 symbols",
-                hint: "'huddle keys' on the other machine shows it",
+                "invalid fingerprint: a full fingerprint has 52 characters",
+                hint: "run 'huddle keys' on the other machine to show it",
                 exit: 2
             )
         }

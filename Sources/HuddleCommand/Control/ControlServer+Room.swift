@@ -22,7 +22,8 @@ extension ControlServer {
             guard near != nil else {
                 throw ControlFailure(
                     "mistyped",
-                    "'\(address)' is no address: it looks like 192.168.1.20:41002 or [fe80::1%2]:41002",
+                    "'\(address)' is not a valid address; use the form 192.168.1.20:41002 "
+                        + "or [fe80::1%2]:41002",
                     exit: 2
                 )
             }

@@ -49,7 +49,7 @@ extension ControlServer {
         } catch let error as ControlFailure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 
@@ -93,8 +93,8 @@ extension ControlServer {
         guard collectorCount < MessageCollector.countMaximum else {
             throw ControlFailure(
                 "tooMany",
-                "\(MessageCollector.countMaximum) channels are collected already",
-                hint: "a channel is collected until the connection that opened it closes"
+                "too many open channels: the limit is \(MessageCollector.countMaximum)",
+                hint: "a channel stays open until the connection that opened it closes"
             )
         }
         let collector = MessageCollector()
@@ -132,8 +132,8 @@ extension ControlServer {
         guard let reader = connection(request.connection)?.readers[key] else {
             throw ControlFailure(
                 "notOpen",
-                "this connection does not collect that channel",
-                hint: "'messages.open' begins it"
+                "that channel is not open on this connection",
+                hint: "open it with 'messages.open'"
             )
         }
         let entries = reader.entries
@@ -159,7 +159,7 @@ extension ControlServer {
         // For experiments: a message of this many bytes, the text in front.
         if let size = request.json["bytes"]?.whole {
             guard (0...64 << 20).contains(size) else {
-                throw ControlFailure("tooLarge", "'bytes' goes up to 64 MiB", exit: 2)
+                throw ControlFailure("tooLarge", "'bytes' must be between 0 and 64 MiB", exit: 2)
             }
             payload += Array(repeating: 0x2e, count: max(0, Int(size) - payload.count))
         }
@@ -176,7 +176,7 @@ extension ControlServer {
         } catch let error as ControlFailure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
         return []
     }
@@ -200,8 +200,8 @@ extension ControlServer {
         }
         throw ControlFailure(
             "noSession",
-            "there is no session '\(name)'",
-            hint: "'huddle status' lists the sessions"
+            "no such session: '\(name)'",
+            hint: "run 'huddle sessions' to list the active sessions"
         )
     }
 

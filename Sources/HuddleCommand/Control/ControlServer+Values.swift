@@ -12,8 +12,8 @@ extension ControlServer {
     private func noValue(_ key: String) -> ControlFailure {
         ControlFailure(
             "noValue",
-            "there is no value '\(key)'",
-            hint: "'huddle values list' shows all"
+            "no value for key '\(key)'",
+            hint: "run 'huddle values list' to list the keys"
         )
     }
 
@@ -64,7 +64,7 @@ extension ControlServer {
         if let text = try request.optionalText("expect") { return .value(Array(text.utf8)) }
         guard let text = try request.optionalText("ifRevision") else { return .anything }
         guard let revision = Revision(text) else {
-            throw ControlFailure("request", "'\(text)' is no revision", exit: 2)
+            throw ControlFailure("request", "'\(text)' is not a valid revision", exit: 2)
         }
         return .revision(revision)
     }
@@ -96,7 +96,7 @@ extension ControlServer {
         } catch let error as ControlFailure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 

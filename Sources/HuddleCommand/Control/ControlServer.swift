@@ -58,7 +58,7 @@ actor ControlServer {
                 assumeIsolated { $0.accept() }
             }
         } catch {
-            throw Failure("system", "the control socket cannot be watched: \(error)")
+            throw Failure("system", "cannot monitor the control socket: \(error)")
         }
         watch { await $0.followRoom() }
         watch { await $0.followNotices() }
@@ -98,7 +98,7 @@ actor ControlServer {
             guard connections.count < ControlMessage.connectionsMaximum else {
                 let failure = ControlFailure(
                     "tooMany",
-                    "too many programs talk to the node already"
+                    "too many clients are connected to the node"
                 )
                 connection.send(line: ControlMessage.failure(id: nil, failure).description.utf8)
                 continue
@@ -139,12 +139,16 @@ actor ControlServer {
             }
             value = try JSONReader.read(line)
         } catch {
-            let failure = ControlFailure("protocol", "a request is one JSON object a line", exit: 2)
+            let failure = ControlFailure(
+                "protocol",
+                "each request must be one JSON object on one line",
+                exit: 2
+            )
             return send(ControlMessage.failure(id: nil, failure), to: connection)
         }
         let request = ControlRequest(json: value, connection: connection.id)
         guard connection.pending < ControlMessage.pendingMaximum else {
-            let failure = ControlFailure("busy", "too many requests wait on this connection")
+            let failure = ControlFailure("busy", "too many pending requests on this connection")
             return send(ControlMessage.failure(id: request.id, failure), to: connection)
         }
         connection.pending += 1
@@ -250,15 +254,15 @@ struct ControlRequest: Sendable {
 
     /// A field that must be a text.
     func text(_ key: String) throws(ControlFailure) -> String {
-        guard let value = json[key] else { throw missing(key, "a text") }
-        guard let text = value.text else { throw wrong(key, "a text") }
+        guard let value = json[key] else { throw missing(key, "a string") }
+        guard let text = value.text else { throw wrong(key, "a string") }
         return text
     }
 
     /// A field that may be a text.
     func optionalText(_ key: String) throws(ControlFailure) -> String? {
         guard let value = json[key], value != .null else { return nil }
-        guard let text = value.text else { throw wrong(key, "a text") }
+        guard let text = value.text else { throw wrong(key, "a string") }
         return text
     }
 
@@ -273,15 +277,15 @@ struct ControlRequest: Sendable {
     func texts(_ key: String) throws(ControlFailure) -> [String] {
         guard let value = json[key] else { return [] }
         guard let elements = value.elements, elements.count <= 256 else {
-            throw wrong(key, "a list of texts")
+            throw wrong(key, "an array of strings")
         }
         let texts = elements.compactMap(\.text)
-        guard texts.count == elements.count else { throw wrong(key, "a list of texts") }
+        guard texts.count == elements.count else { throw wrong(key, "an array of strings") }
         return texts
     }
 
     private func missing(_ key: String, _ wanted: String) -> ControlFailure {
-        ControlFailure("request", "'\(op)' needs '\(key)', \(wanted)", exit: 2)
+        ControlFailure("request", "'\(op)' requires '\(key)' (\(wanted))", exit: 2)
     }
 
     private func wrong(_ key: String, _ wanted: String) -> ControlFailure {

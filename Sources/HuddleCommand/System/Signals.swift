@@ -83,6 +83,6 @@ func onThread(_ body: @escaping @Sendable () -> Void) {
         },
         box
     )
-    precondition(code == 0, "a thread can be made: error \(code)")
+    precondition(code == 0, "cannot create a thread: error \(code)")
     pthread_detach(thread)
 }

@@ -60,7 +60,7 @@ func openForReading(_ path: String) -> Int32? {
 func makePipe() throws(Failure) -> (reading: Int32, writing: Int32) {
     var ends: [Int32] = [0, 0]
     guard unsafe pipe(&ends) == 0 else {
-        throw Failure("system", "cannot make a pipe: \(systemMessage(errno))")
+        throw Failure("system", "cannot create a pipe: \(systemMessage(errno))")
     }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     return (ends[0], ends[1])
@@ -84,7 +84,7 @@ func whyNotWritable(_ directory: String) -> String? {
 func makeTemporaryDirectory(in folder: String, prefix: String) throws(Failure) -> String {
     var template = Array("\(folder)/\(prefix)XXXXXX".utf8CString)
     guard unsafe mkdtemp(&template) != nil else {
-        throw Failure("system", "cannot make a folder in \(folder): \(systemMessage(errno))")
+        throw Failure("system", "cannot create a directory in \(folder): \(systemMessage(errno))")
     }
     return String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
 }

@@ -36,13 +36,13 @@ final class WatchInput: Sendable {
             defer { typed = [] }
             let line = String(decoding: typed, as: UTF8.self).trimmed
             if typed.count > lineLimit {
-                Terminal.log("huddle: a line of more than \(lineLimit) bytes is no command")
+                Terminal.log("huddle: ignoring an input line longer than \(lineLimit) bytes")
             } else if let wish = WatchWish(line: line) {
                 mailbox.send(wish)
             } else if !line.isEmpty {
                 Terminal.log(
-                    "huddle: '\(line.printable)' is none of play, pause, seek SECONDS, "
-                        + "rate FACTOR (0.0625 to 16), next, previous, invite, quit"
+                    "huddle: invalid command '\(line.printable)'; use play, pause, seek "
+                        + "SECONDS, rate FACTOR (0.0625 to 16), next, previous, invite or quit"
                 )
             }
         }

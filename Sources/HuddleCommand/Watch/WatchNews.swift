@@ -47,18 +47,18 @@ struct WatchNews {
         let name = name(originator)
         if new.phase == .ended { return [] }
         if old.isMeantToRun != new.isMeantToRun {
-            return [new.isMeantToRun ? "\(name) plays" : "\(name) paused"]
+            return [new.isMeantToRun ? "\(name) started playback" : "\(name) paused"]
         }
-        if old.rate != new.rate { return ["\(name): speed \(speed(new.rate))"] }
+        if old.rate != new.rate { return ["\(name) set the speed to \(speed(new.rate))"] }
         let hasMoved = old.revision != new.revision && old.phase != .ended
-        return hasMoved ? ["\(name) went to \(clock(new.itemTime))"] : []
+        return hasMoved ? ["\(name) skipped to \(clock(new.itemTime))"] : []
     }
 
     private static func told(_ reason: SuspensionReason) -> String? {
         switch reason {
-        case .stallRecovery: "has nothing to play just now"
-        case .userActionRequired: "is away for a moment"
-        case .coordinatedPlaybackNotPossible: "cannot play this"
+        case .stallRecovery: "is buffering"
+        case .userActionRequired: "stepped away"
+        case .coordinatedPlaybackNotPossible: "cannot play this item"
         default: nil
         }
     }
@@ -71,8 +71,9 @@ struct WatchNews {
         else { return nil }
         compared[seat.participant] = seat.item
         guard ItemMatch(own.card, seat.card) == .differs else { return nil }
-        return "\(name(seat.participant)) has another copy: \(clock(seat.card.duration)) there, "
-            + "\(clock(own.card.duration)) here; --offset shifts yours"
+        return "\(name(seat.participant)) has a different copy: theirs is "
+            + "\(clock(seat.card.duration)) long, yours is \(clock(own.card.duration)); use "
+            + "--offset to align yours"
     }
 }
 

@@ -95,7 +95,7 @@ struct WatchPlan {
         guard let reason = reasons.first(where: { $0.key == word })?.value else {
             let known = reasons.map(\.key).joined(separator: ", ")
             throw .usage(
-                "--wait-for: '\(word.printable)' is none of \(known)",
+                "--wait-for: unknown reason '\(word.printable)'; use one of \(known)",
                 command: "watch"
             )
         }
@@ -113,17 +113,17 @@ extension Failure {
         case .directory(let path):
             self.init(
                 "file",
-                "\(path.printable) is a folder",
-                hint: "name the films in it: huddle watch \(path.printable)/*",
+                "\(path.printable) is a directory",
+                hint: "to play the files in it, run: huddle watch \(path.printable)/*",
                 exit: ExitCode.usage
             )
         case .refused(let address):
             self.init(
                 "address",
-                "\(address.printable): only files and addresses with http or https are played",
+                "\(address.printable): only files and http or https URLs are supported",
                 exit: ExitCode.usage
             )
-        case .noRoom: self.init("noRoom", "this node is in no room any more")
+        case .noRoom: self.init("noRoom", "this node is no longer in a room")
         }
     }
 

@@ -14,15 +14,16 @@ extension Watcher {
         }
         if !others.isEmpty {
             screen.say(
-                "\(Style.green("✓")) with \(others.map(\.description.printable).joined(separator: ", "))"
+                "\(Style.green("✓")) watching with "
+                    + "\(others.map(\.description.printable).joined(separator: ", "))"
             )
         }
         if place.isNew { await invite() }
-        let films = programme.items.count > 1 ? " · < >: other films" : ""
+        let films = programme.items.count > 1 ? " · < >: previous/next" : ""
         screen.say(
             Style.dim(
-                "space: play or pause · arrows: move · [ ]: speed\(films) · P: pause alone · "
-                    + "i: invite · q: leave"
+                "space: play/pause · arrows: seek · [ ]: speed\(films) · P: pause for you "
+                    + "only · i: invite · q: quit"
             )
         )
     }
@@ -31,7 +32,7 @@ extension Watcher {
     func invite() async {
         do {
             let invite = try await place.room.invite()
-            screen.say("The others type, with their own copy of the film:")
+            screen.say("To join, others run this with their own copy of the file:")
             screen.say("    huddle watch FILE --join \(Style.bold(invite.code))")
             screen.tell("invite", [.text("code", invite.code), .text("link", invite.link)])
         } catch {
@@ -49,7 +50,7 @@ extension Watcher {
             case .inviteUsed where place.isNew: await invite()
             // Not renewed by itself: whoever guesses would get as many tries as they like.
             case .inviteBurned(_, let reason):
-                screen.note("the code is no longer good: \(reason); i gives a new one")
+                screen.note("the code is no longer valid: \(reason); press i for a new one")
             case .left: ending.end(ExitCode.success)
             default: break
             }
@@ -61,9 +62,9 @@ extension Watcher {
             switch change {
             case .joined(let participant):
                 note(participant)
-                if participant.node != place.node.id { announce("\(participant) is here") }
+                if participant.node != place.node.id { announce("\(participant) joined") }
             case .returned(let participant): announce("\(participant) is back")
-            case .away(let participant): announce("\(participant) is out of reach")
+            case .away(let participant): announce("\(participant) is unreachable")
             // What it was called is forgotten with it.
             case .left(let participant): announce("\(news.name(participant.participantID)) left")
             case .profile(let participant): note(participant)
@@ -98,8 +99,8 @@ extension Watcher {
         let phase = phase(view.timeline)
         let own = view.state.seat(of: view.participant).map { condition($0, view) } ?? "loading"
         var parts = [isSeeing ? "\(phase.sign) \(position)" : "✗"]
-        if isSeeing, own != "ready" { parts.append("you: \(own)") }
-        if state.isOutOfStep { parts.append("out of step") }
+        if isSeeing, own != "ready" { parts.append("you: \(label(own))") }
+        if state.isOutOfStep { parts.append("out of sync") }
         if let rate = view.timeline?.rate, rate != Timeline.normalRate { parts.append(speed(rate)) }
         let members = view.state.seats.filter {
             $0.participant != view.participant && view.present.contains($0.participant)
@@ -111,7 +112,7 @@ extension Watcher {
             let condition = condition(seat, view)
             let error =
                 state.error == nil || condition != "ready" ? nil : errors.others[seat.participant]
-            let words = error.map { "\(decimals($0.milliseconds, 1)) ms off" } ?? condition
+            let words = error.map { "\(decimals($0.milliseconds, 1)) ms off" } ?? label(condition)
             return "\(news.name(seat.participant).printable) \(words)"
         }
         screen.show(parts.joined(separator: " · "))
@@ -157,6 +158,17 @@ extension Watcher {
         case .running: ("running", "▶")
         case .held(let participant, _, _): ("held", "⏳ \(news.name(participant).printable)")
         case .ended: ("ended", "■")
+        }
+    }
+
+    /// The status line's text for a state; JSON output has the state itself.
+    private func label(_ state: String) -> String {
+        switch state {
+        case "stalled": "buffering"
+        case "aside": "suspended"
+        case "elsewhere": "on another item"
+        case "another copy": "different copy"
+        default: state
         }
     }
 

@@ -76,13 +76,14 @@ final class Watcher {
     func run() async -> Int32 {
         for item in programme.items where item.isGrowing {
             screen.note(
-                "\(item.title) was changed a moment ago; if it is still being written, its end is missing",
+                "\(item.title) was just modified; if it is still being written, playback "
+                    + "may end early",
                 style: .yellow
             )
         }
         if !plan.player.isHeadless, !PlayerOptions.hasDesktop {
             screen.note(
-                "no desktop is known here (DISPLAY, WAYLAND_DISPLAY), so there may be no picture",
+                "DISPLAY and WAYLAND_DISPLAY are not set; video may not be shown",
                 style: .yellow
             )
         }
@@ -135,7 +136,7 @@ final class Watcher {
     /// Whoever comes to an empty room brings the programme; whoever comes later watches what is on.
     private func settle(_ view: PlaybackView) async {
         if !view.isLead, plan.isLeadOnly || !plan.waits.isEmpty {
-            announce("--lead and --wait-for are for the one who leads the session, not for you")
+            announce("ignoring --lead and --wait-for: only the session's lead can set them")
         } else if plan.isLeadOnly {
             await reserve(view)
         }
@@ -144,7 +145,7 @@ final class Watcher {
         }
         guard others.isEmpty, let first = programme.entries.first else {
             if programme.items.count > max(view.state.playlist.count, 1) {
-                announce("the others' list is played; your further files are not in it")
+                announce("using the session's playlist; your additional files were not added")
             }
             return
         }
@@ -174,11 +175,12 @@ final class Watcher {
             host.unload()
             isOpening = false
             return announce(
-                "the others watch \(title.isEmpty ? "a film" : title); none of your files goes with it"
+                "the others are watching \(title.isEmpty ? "a film" : title); none of your "
+                    + "files matches it"
             )
         }
         let copy = programme.items[index]
-        if programme.items.count > 1 { announce("now: \(copy.title)") }
+        if programme.items.count > 1 { announce("now playing: \(copy.title)") }
         screen.tell("item", [.text("title", copy.title)])
         host.load(copy.source, as: item, card: copy.card)
     }
@@ -235,7 +237,7 @@ final class Watcher {
     func take(_ request: MediaRequest) async {
         switch request {
         case .play where !hasCopy, .pause where !hasCopy, .playPause where !hasCopy:
-            announce("only who has this film can start or stop it")
+            announce("cannot play or pause: you have no copy of this item")
         case .play: host.play()
         case .pause: host.pause()
         case .playPause: isRunning ? host.pause() : host.play()
@@ -270,7 +272,7 @@ final class Watcher {
     }
 
     private func move(to itemTime: Int64) {
-        guard !host.current.isStream else { return announce("nobody can move in this stream") }
+        guard !host.current.isStream else { return announce("this stream is not seekable") }
         let end = host.current.duration
         seeks.want(min(max(itemTime, 0), end > 0 ? end : .max))
         moveOn()
@@ -290,17 +292,17 @@ final class Watcher {
         if let absence {
             self.absence = nil
             host.link.tell { $0.end(absence) }
-            return announce("back with the others")
+            return announce("rejoined group playback")
         }
         absence = host.link.tell { $0.begin(.userActionRequired) }
         host.pause()
-        announce("only you stand still; P brings you back to the others")
+        announce("paused for you only; press P to rejoin the others")
     }
 
     private func turn(by count: Int) async {
         let own = lastTurn.flatMap { SystemClock.now() - $0.at < .seconds(5) ? $0.entry : nil }
         guard let entry = entry(count, from: own) else {
-            return announce("there is nothing \(count > 0 ? "after" : "before") this")
+            return announce("no \(count > 0 ? "next" : "previous") item in the playlist")
         }
         let isDone = await submit(
             .item(entry.item, card: entry.card, entry: entry.id, startAt: 0, isForAll: true),
@@ -341,13 +343,14 @@ final class Watcher {
         case .shown:
             guard state.isStream else { break }
             announce(
-                "this is live, or its server sends no parts (Range): all start and stop together, "
-                    + "but who comes late stays behind; a copy on each machine keeps all in step"
+                "this stream is not seekable (it is live, or its server does not support "
+                    + "range requests): play and pause are shared, but late joiners stay behind; "
+                    + "use a local copy on each machine to stay in sync"
             )
         case .failed(let error):
             screen.note(error.description, style: .red)
-            let next = entry(1) == nil ? "" : "; if nobody can play it, the next one comes"
-            screen.say(Style.dim("space opens it once more\(next)"))
+            let next = entry(1) == nil ? "" : "; the item is skipped if no participant can play it"
+            screen.say(Style.dim("press space to retry\(next)"))
         }
         isOpening = false
     }
@@ -366,7 +369,7 @@ final class Watcher {
             moveOn()
             // A person watches the film and not the terminal; a program that is gone watches nothing.
             if plan.wantsJSON, isAbandoned(1) {
-                Terminal.log("huddle: nobody reads any more what this says, so it ends")
+                Terminal.log("huddle: output closed; exiting")
                 ending.end(ExitCode.success)
             }
             if count % 10 == 0 { await compareErrors() }

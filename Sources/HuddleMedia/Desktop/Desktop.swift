@@ -79,11 +79,11 @@ package actor Desktop {
             sleep = try? await SleepMonitor(on: system, name: name) { [hear] in hear(.sleep($0)) }
         }
         let missing = [
-            busName == nil ? "media keys do not reach the player" : nil,
-            sleep == nil ? "the machine's sleep comes unannounced" : nil,
+            busName == nil ? "media keys will not work" : nil,
+            sleep == nil ? "system sleep cannot be detected in advance" : nil,
         ].compactMap(\.self)
         guard !missing.isEmpty else { return }
-        complaint = "This desktop lacks a part of D-Bus: \(missing.joined(separator: ", and "))."
+        complaint = "Some D-Bus services are unavailable: \(missing.joined(separator: ", and "))."
     }
 
     private func takeName() async -> String? {

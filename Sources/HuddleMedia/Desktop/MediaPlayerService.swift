@@ -243,7 +243,14 @@ package struct MediaPlayerService: Sendable {
         case "Set":
             guard call.body.count == 3, case .variant(.double(let number)) = call.body[2],
                 number.isFinite, ["Rate", "Volume"].contains(name)
-            else { return (call.refusal("PropertyReadOnly", "It cannot be set to that"), nil) }
+            else {
+                return (
+                    call.refusal(
+                        "PropertyReadOnly",
+                        "The property is read-only or the value is invalid"
+                    ), nil
+                )
+            }
             return (call.reply(), name == "Rate" ? request(rate: number) : request(volume: number))
         default: return nil
         }

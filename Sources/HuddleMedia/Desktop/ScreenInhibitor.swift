@@ -29,7 +29,7 @@ package actor ScreenInhibitor {
     private var isWanted = false
     private var isAtWork = false
 
-    private static let reason = "Plays a film"
+    private static let reason = "Playing media"
 
     /// An inhibitor that holds nothing; both buses live on `loop`.
     package init(

@@ -73,7 +73,7 @@ package actor SleepMonitor {
     }
 
     private func takeLock() async throws(BusError) {
-        let words = ["sleep", name, "Tells the others that it pauses", "delay"]
+        let words = ["sleep", name, "Notifying other viewers before sleep", "delay"]
         let answer = try await bus.call(.call(.login, "Inhibit", words.map(BusValue.string)))
         // One that comes too late would only hold the machine up.
         if !isAboutToSleep { lock = answer.passed }

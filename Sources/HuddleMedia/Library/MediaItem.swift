@@ -99,7 +99,7 @@ package struct MediaItem: Hashable, Sendable {
         } catch {
             let code = (error as? CocoaError)?.code
             let isMissing = code == .fileReadNoSuchFile || code == .fileNoSuchFile
-            throw .unreadable(path, isMissing ? "there is no such file" : "it may not be read")
+            throw .unreadable(path, isMissing ? "no such file" : "cannot read the file")
         }
     }
 }

@@ -73,7 +73,7 @@ extension MPVPlayer {
             guard fields["reason"]?.text == "error", number >= entry,
                 !pending.values.contains(.load)
             else { return }
-            let reason = fields["file_error"]?.text ?? "it cannot be read"
+            let reason = fields["file_error"]?.text ?? "the source is unreadable"
             fail(.cannotPlay(reason: SafeText.clean(reason, toBytes: 400)), now)
         case "client-message":
             let words = (fields["args"]?.elements ?? []).compactMap(\.text)

@@ -22,18 +22,18 @@ extension PlayerError: CustomStringConvertible {
         switch self {
         case .playerNotFound(let program):
             program == MPVProcess.program
-                ? "the player mpv is missing: install Debian's package mpv (sudo apt install mpv)"
-                : "there is no player at \(program)"
+                ? "mpv was not found; install it (on Debian: sudo apt install mpv)"
+                : "no player was found at \(program)"
         case .playerTooOld(let version):
             "\(version) is too old: \(MPVVersion.oldest) or newer is needed (package mpv)"
         case .playerDied:
-            "the player ended by itself twice; try the file with mpv alone"
+            "the player exited unexpectedly twice; check that the file plays in mpv directly"
         case .cannotPlay(let reason):
-            "the player cannot play this: \(reason)"
+            "cannot play this item: \(reason)"
         case .sourceRefused(let source):
-            "only files that you name and addresses with http or https are played, not \(source)"
+            "cannot play \(source): only files that you specify and http or https URLs are allowed"
         case .optionRefused(let name):
-            "the player option \(name) cannot be set here"
+            "the player option \(name) is not allowed"
         case .system(let text):
             "cannot start the player: \(text)"
         }
