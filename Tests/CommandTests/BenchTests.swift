@@ -7,6 +7,7 @@ struct BenchTests {
         var name: String
         var figure: Double
         var unit: String
+        var label: String
         var limit: Double?
         var ratio: Double?
     }
@@ -45,6 +46,8 @@ struct BenchTests {
         let memory = try rows("memory")
         #expect(memory.count == 2)
         // A count and no time: the bar holds on every machine.
+        #expect(memory[0].name == "memory of an end of a connection, idle")
+        #expect(memory[0].label == "memory per idle connection, one end")
         #expect(memory[0].figure > 1 && memory[0].figure <= 16, "\(memory[0].figure)")
     }
 

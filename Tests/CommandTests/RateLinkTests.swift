@@ -14,7 +14,7 @@ struct RateLinkTests {
     /// The rows by their names; `nil`, with the reason printed, where networks cannot be made.
     private func rows(_ arguments: String...) throws -> [String: Row]? {
         let result = try Program.run(["bench"] + arguments + ["--json"])
-        guard result.code == 0 || !result.errors.contains("cannot be made") else {
+        guard result.code == 0 || !result.errors.contains("cannot create") else {
             print("skipped: \(result.errors)")
             return nil
         }

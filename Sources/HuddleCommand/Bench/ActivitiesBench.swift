@@ -19,7 +19,10 @@ struct ActivitiesBench {
 
     init(_ invocation: Invocation) throws(Failure) {
         for option in ["--nodes", "--trials", "--loss", "--keep"] where invocation.has(option) {
-            throw .usage("\(option) is of failover, not of activities", command: "bench")
+            throw .usage(
+                "\(option) does not apply to activities; use it with failover",
+                command: "bench"
+            )
         }
         isJSON = invocation.wantsJSON
         isOfJournal = invocation.has("--journal")
@@ -61,7 +64,7 @@ struct ActivitiesBench {
             await bob.stop()
             await ada.stop()
         } catch {
-            throw Failure("failed", "the measurement did not come to its end: \(error)")
+            throw Failure("failed", "the benchmark did not complete: \(error)")
         }
         return ExitCode.success
     }
@@ -182,12 +185,13 @@ struct ActivitiesBench {
             let members = [
                 JSON.Member("name", .string(name)), JSON.Member("p50", .number(median)),
                 JSON.Member("p99", .number(most)), JSON.Member("unit", .string("ms")),
+                JSON.Member("label", .string(BenchLabel.text(for: name))),
             ]
             return Terminal.print(JSON.object(members).description)
         }
         Terminal.print(
-            name.padded(34)
-                + "\(decimals(median, 1)) / \(decimals(most, 1)) ms   goal \(goal)"
+            BenchLabel.text(for: name).padded(34)
+                + "\(decimals(median, 1)) / \(decimals(most, 1)) ms (p50 / p99)   goal \(goal)"
         )
     }
 
@@ -196,12 +200,14 @@ struct ActivitiesBench {
             let members = [
                 JSON.Member("name", .string(name)), JSON.Member("messenger", .number(own)),
                 JSON.Member("raw", .number(raw)), JSON.Member("unit", .string("/s")),
+                JSON.Member("label", .string(BenchLabel.text(for: name))),
             ]
             return Terminal.print(JSON.object(members).description)
         }
         Terminal.print(
-            name.padded(34)
-                + "\(Int(own))/s of \(Int(raw))/s raw = \(decimals(own / raw, 2))×   goal \(goal)"
+            BenchLabel.text(for: name).padded(34)
+                + "\(Int(own))/s, raw lane \(Int(raw))/s, ratio "
+                + "\(decimals(own / raw, 2))×   goal \(goal)"
         )
     }
 }

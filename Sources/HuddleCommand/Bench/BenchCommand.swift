@@ -14,7 +14,7 @@ enum BenchCommand {
             throw .usage("bench needs one of: \(verbs.joined(separator: ", "))", command: "bench")
         }
         guard verb == "activities" || !invocation.has("--journal") else {
-            throw .usage("--journal is of activities, not of \(verb)", command: "bench")
+            throw .usage("--journal applies only to activities, not to \(verb)", command: "bench")
         }
         let isOfLanes = !["failover", "coding", "activities"].contains(verb)
         for option in ["--nodes", "--trials", "--loss", "--keep"]
@@ -23,19 +23,20 @@ enum BenchCommand {
         {
             let owners =
                 option != "--loss" ? "failover and playback" : "failover"
-            throw .usage("\(option) is of \(owners), not of \(verb)", command: "bench")
+            throw .usage("\(option) applies only to \(owners), not to \(verb)", command: "bench")
         }
         let isTimed = ["bulk", "messages", "fast", "fanout", "tcp", "soak", "playback"].contains(
             verb
         )
         guard isTimed || !invocation.has("--seconds") else {
             throw .usage(
-                "--seconds is of bulk, messages, fast, fanout, tcp, soak and playback, not of \(verb)",
+                "--seconds applies only to bulk, messages, fast, fanout, tcp, soak and "
+                    + "playback, not to \(verb)",
                 command: "bench"
             )
         }
         guard verb == "tcp" || !invocation.has("--rate") else {
-            throw .usage("--rate is of tcp, not of \(verb)", command: "bench")
+            throw .usage("--rate applies only to tcp, not to \(verb)", command: "bench")
         }
         let limit = verb == "soak" ? 86_400 : 600
         let given = try invocation.number("--seconds", in: 1...limit)

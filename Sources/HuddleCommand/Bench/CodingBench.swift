@@ -17,7 +17,10 @@ struct CodingBench {
 
     init(_ invocation: Invocation) throws(Failure) {
         for option in ["--nodes", "--trials", "--loss", "--keep"] where invocation.has(option) {
-            throw .usage("\(option) is of failover, not of coding", command: "bench")
+            throw .usage(
+                "\(option) does not apply to coding; use it with failover",
+                command: "bench"
+            )
         }
         isJSON = invocation.wantsJSON
     }
@@ -25,14 +28,17 @@ struct CodingBench {
     /// Measures each value and prints its line; answers the exit code.
     func run() throws(Failure) -> Int32 {
         if !isJSON {
-            Terminal.print("message codec beside JSON, µs and bytes")
+            Terminal.print("message codec compared with JSON (times in µs, sizes in bytes)")
         }
         do {
             try show("stroke", .stroke())
             try show("chat", .chat())
             try show("numbers", .numbers())
         } catch {
-            throw Failure("failed", "a value did not come back: \(CodingProblem(error).reason)")
+            throw Failure(
+                "failed",
+                "cannot encode and decode a value: \(CodingProblem(error).reason)"
+            )
         }
         return ExitCode.success
     }

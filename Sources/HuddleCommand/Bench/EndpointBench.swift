@@ -23,7 +23,7 @@ struct EndpointBench {
             default: try fanout()
             }
         } catch {
-            throw Failure("failed", "the measurement did not come to its end: \(error)")
+            throw Failure("failed", "the benchmark did not complete: \(error)")
         }
         return ExitCode.success
     }

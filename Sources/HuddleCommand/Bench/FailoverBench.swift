@@ -43,7 +43,7 @@ struct FailoverBench {
     ) throws(Failure) -> Int {
         guard let number = Int(text), range.contains(number) else {
             throw .usage(
-                "\(option): '\(text.printable)' is no number from \(range.lowerBound) to "
+                "\(option): '\(text.printable)' is not a number from \(range.lowerBound) to "
                     + "\(range.upperBound)",
                 command: "bench"
             )
@@ -57,8 +57,8 @@ struct FailoverBench {
         var fault = "delay \(text(delay.mean)) jitter \(text(delay.jitter))"
         if percent > 0 { fault += " loss \(percent)%" }
         if !isJSON {
-            Terminal.print("leader killed (SIGKILL) → next write accepted at a survivor, ms")
-            Terminal.print(Style.dim("every node's links: \(fault)"))
+            Terminal.print("time from killing the leader (SIGKILL) to the next accepted write, ms")
+            Terminal.print(Style.dim("faults injected on every link: \(fault)"))
         }
         for nodes in sizes {
             let samples = try measure(nodes, fault)
@@ -166,11 +166,12 @@ struct FailoverBench {
         }
         func three(_ samples: FigureSamples) -> String {
             [50, 99, 100].map { SimFigures.number(samples.percentile($0)) }
-                .joined(separator: " / ") + " of \(samples.values.count)"
+                .joined(separator: " / ") + " (\(samples.values.count) samples)"
         }
         Terminal.print(
-            "n=\(nodes)".padded(6) + "p50 / p99 / most  \(three(real))   simulated  "
-                + "\(three(simulated))   distance (KS) \(decimals(distance, 2))"
+            "n=\(nodes)".padded(6)
+                + "p50 / p99 / max  real  \(three(real))   simulated  \(three(simulated))   "
+                + "KS distance \(decimals(distance, 2))"
         )
     }
 }

@@ -76,13 +76,16 @@ struct GridBench {
     private func show(_ claim: String, _ cells: [Cell], within bar: some RangeExpression<Double>) {
         let misses = cells.filter { !bar.contains($0.figure) }
         let count = Double(cells.count - misses.count)
-        BenchRow(name: claim, figure: count, unit: "of \(cells.count)", digits: 0).show(
-            asJSON: isJSON
-        )
+        BenchRow(
+            name: claim,
+            figure: count,
+            unit: "of \(cells.count)",
+            digits: 0,
+            isSimulated: true
+        ).show(asJSON: isJSON)
         for (name, figure) in misses {
-            BenchRow(name: "  not \(name)", figure: figure, unit: "", digits: 2).show(
-                asJSON: isJSON
-            )
+            BenchRow(name: "  not \(name)", figure: figure, unit: "", digits: 2, isSimulated: true)
+                .show(asJSON: isJSON)
         }
     }
 }

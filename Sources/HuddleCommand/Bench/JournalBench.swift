@@ -118,10 +118,11 @@ struct JournalBench {
             let members = [
                 JSON.Member("name", .string(name)), JSON.Member("value", .number(milliseconds)),
                 JSON.Member("unit", .string("ms")),
+                JSON.Member("label", .string(BenchLabel.text(for: name))),
             ]
             return Terminal.print(JSON.object(members).description)
         }
-        Terminal.print(name.padded(44) + "\(decimals(milliseconds, 1)) ms")
+        Terminal.print(BenchLabel.text(for: name).padded(44) + "\(decimals(milliseconds, 1)) ms")
     }
 }
 

@@ -37,16 +37,19 @@ enum LinkBench {
                 name: "\(name), p99",
                 figure: place(0.99),
                 unit: "ms",
-                goal: "≤ \(bar) ms"
+                goal: "≤ \(bar) ms",
+                isSimulated: true
             ).show(asJSON: isJSON)
-            BenchRow(name: "\(name), p99.9", figure: place(0.999), unit: "ms").show(asJSON: isJSON)
+            BenchRow(name: "\(name), p99.9", figure: place(0.999), unit: "ms", isSimulated: true)
+                .show(asJSON: isJSON)
             // A message in a packet of its own: 200 bytes, 12 of its frame, 32 of seal and header, 28 of UDP.
             BenchRow(
                 name: "\(name), bytes",
                 figure: Double(figures.wireBytes) / Double(count * 272),
                 unit: "× one plain copy",
                 goal: "≤ 4",
-                digits: 2
+                digits: 2,
+                isSimulated: true
             ).show(asJSON: isJSON)
         }
         return ExitCode.success
@@ -82,14 +85,16 @@ enum LinkBench {
                     figure: 12.5 * (1 - loss)
                 ),
                 goal: "≥ \(bar) MB/s",
-                digits: 2
+                digits: 2,
+                isSimulated: true
             ).show(asJSON: isJSON)
             BenchRow(
                 name: "\(name), queue",
                 figure: run.takeQueue().mean.milliseconds,
                 unit: "ms",
                 goal: "≤ 5 ms",
-                digits: 2
+                digits: 2,
+                isSimulated: true
             ).show(asJSON: isJSON)
         }
         return ExitCode.success

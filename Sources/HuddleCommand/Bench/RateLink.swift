@@ -47,8 +47,8 @@ final class RateLink: Sendable {
         } catch {
             throw Failure(
                 "system",
-                "network namespaces cannot be made: \(error)",
-                hint: "run it as root, or by 'unshare -Urn huddle bench tcp'"
+                "cannot create network namespaces: \(error)",
+                hint: "run as root, or run 'unshare -Urn huddle bench tcp'"
             )
         }
         try Self.connect(near: near, router: router, line: line, far: far)
@@ -64,7 +64,7 @@ final class RateLink: Sendable {
                 cable.run { self?.isOver.load(ordering: .relaxed) == false }
             }
         } catch {
-            throw Failure("system", "the link cannot be made: \(error)")
+            throw Failure("system", "cannot create the test link: \(error)")
         }
     }
 
@@ -144,7 +144,7 @@ final class RateLink: Sendable {
         do {
             try process.run()
         } catch {
-            throw Failure("system", "the link cannot be made: \(error)")
+            throw Failure("system", "cannot create the test link: \(error)")
         }
         let text = String(
             decoding: errors.fileHandleForReading.readDataToEndOfFile(),
@@ -154,8 +154,9 @@ final class RateLink: Sendable {
         guard process.terminationStatus == 0 else {
             throw Failure(
                 "system",
-                "the link cannot be made: \(text.split(separator: "\n").first ?? "it says nothing")",
-                hint: "it needs ip and tc (iproute2), nsenter, and a kernel with veth and tbf"
+                "cannot create the test link: "
+                    + "\(text.split(separator: "\n").first ?? "no error output")",
+                hint: "this requires ip and tc (iproute2), nsenter, and a kernel with veth and tbf"
             )
         }
     }

@@ -24,7 +24,7 @@ struct SoakBench {
             return try measure(SoakRun())
         } catch {
             guard let failure = error as? Failure else {
-                throw Failure("system", "the ends cannot be made: \(error)")
+                throw Failure("system", "cannot open the endpoints: \(error)")
             }
             throw failure
         }
@@ -54,7 +54,7 @@ struct SoakBench {
         guard run.live == SoakRun.peers else {
             throw Failure(
                 "failed",
-                "\(SoakRun.peers - run.live) of the last to come did not connect"
+                "\(SoakRun.peers - run.live) of the most recently added peers did not connect"
             )
         }
         guard run.isSettled else { throw Failure("failed", "a reliable message never arrived") }
@@ -64,7 +64,7 @@ struct SoakBench {
 
     private func check(_ run: SoakRun) throws(Failure) {
         guard let fault = run.count.faults.first else { return }
-        throw Failure("failed", "a promise of the lanes was broken: \(fault)")
+        throw Failure("failed", "a delivery guarantee was violated: \(fault)")
     }
 
     private func sample(_ run: SoakRun) -> Sample {

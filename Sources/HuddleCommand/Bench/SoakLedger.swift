@@ -31,10 +31,11 @@ struct SoakLedger {
 
         var description: String {
             switch self {
-            case .foreign(let connection): "a message of another connection, \(connection)"
+            case .foreign(let connection):
+                "received a message that belongs to connection \(connection)"
             case .order(let channel, let expected, let found):
-                "channel \(channel): message \(found) where \(expected) was due"
-            case .length(let count): "a message of \(count) bytes, which are not those sent"
+                "channel \(channel): received message \(found), expected \(expected)"
+            case .length(let count): "received a corrupted message of \(count) bytes"
             case .stale(let found, let last): "fast message \(found) after \(last)"
             }
         }

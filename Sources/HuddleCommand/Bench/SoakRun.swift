@@ -239,7 +239,7 @@ final class SoakRun {
             } catch {
                 note("\(error)")
             }
-        case .violation: note("an end took the other for one that breaks the protocol")
+        case .violation: note("an endpoint reported a protocol violation by its peer")
         default: break
         }
     }

@@ -157,7 +157,7 @@ struct TCPBench {
         do {
             try await Task.sleep(for: time)
         } catch {
-            throw Failure("failed", "the measurement was called off")
+            throw Failure("failed", "the benchmark was cancelled")
         }
     }
 
@@ -167,7 +167,7 @@ struct TCPBench {
         while !flows.allSatisfy({ $0.delivered > 0 }) {
             try check(flows)
             guard SystemClock.now() - start < .seconds(10) else {
-                throw Failure("failed", "nothing arrives over the link within 10 s")
+                throw Failure("failed", "no data arrived over the link within 10 s")
             }
             try await pause(.milliseconds(10))
         }
@@ -178,7 +178,7 @@ struct TCPBench {
     private func check(_ flows: [any LinkFlow]) throws(Failure) {
         for flow in flows {
             guard let failure = flow.failure else { continue }
-            throw Failure("failed", "a flow ended before its time: \(failure)")
+            throw Failure("failed", "a flow ended early: \(failure)")
         }
     }
 

@@ -41,7 +41,7 @@ struct TransportBench {
             default: try await ping()
             }
         } catch {
-            throw Failure("failed", "the measurement did not come to its end: \(error)")
+            throw Failure("failed", "the benchmark did not complete: \(error)")
         }
         return ExitCode.success
     }

@@ -47,7 +47,7 @@ final class Audience {
             guard SystemClock.now() < deadline else {
                 throw Failure(
                     "bench",
-                    "not everybody was ready: "
+                    "not all viewers became ready: "
                         + viewers.map(\.status.description).joined(separator: " ")
                 )
             }
@@ -71,7 +71,7 @@ final class Audience {
         do {
             return try PlayerMeter(paths: (some ?? viewers).map(\.playerSocket))
         } catch {
-            throw Failure("bench", "a player cannot be watched: \(error)")
+            throw Failure("bench", "cannot monitor a player: \(error)")
         }
     }
 

@@ -69,8 +69,8 @@ struct PlaybackBench {
         guard process.terminationStatus == 0 else {
             throw Failure(
                 "bench",
-                "ffmpeg makes the film and is missing, or failed",
-                hint: "install Debian's package ffmpeg",
+                "cannot generate the test video: ffmpeg is missing or failed",
+                hint: "install ffmpeg (on Debian: sudo apt install ffmpeg)",
                 exit: ExitCode.unsupported
             )
         }
@@ -296,6 +296,6 @@ func rest(_ time: Duration) {
 
 extension Failure {
     init(_ error: PlayerMeter.Silent) {
-        self.init("bench", "the player of viewer \(error.player + 1) ended")
+        self.init("bench", "the player of viewer \(error.player + 1) exited")
     }
 }

@@ -67,7 +67,7 @@ final class Viewer {
                 return events.remove(at: index)
             }
             guard SystemClock.now() < deadline else {
-                throw Failure("bench", "\(name) did not say '\(event)' within \(shown(timeout))")
+                throw Failure("bench", "\(name) did not report '\(event)' within \(shown(timeout))")
             }
             try read(within: .milliseconds(50))
         }
@@ -78,7 +78,7 @@ final class Viewer {
         try DemoStage.checkSignals()
         guard waitReadable([output], within: timeout)[0] else { return }
         guard let bytes = readSome(output, limit: 65_536), !bytes.isEmpty else {
-            throw Failure("bench", "\(name) ended; its folder has a log (--keep)")
+            throw Failure("bench", "\(name) exited; run with --keep to keep its log")
         }
         typed += bytes
         while let end = typed.firstIndex(of: UInt8(ascii: "\n")) {
