@@ -204,11 +204,11 @@ struct WordsTests {
             home: folder,
             prefix: ["/usr/bin/env", "TMPDIR=\(folder.folder)"]
         )
-        #expect(demo.outputLine()?.contains("no server") == true)
+        #expect(demo.outputLine()?.contains("without a server") == true)
         demo.signal(SIGINT)
         let outcome = demo.finish()
         #expect(outcome.code == 130)
-        #expect(outcome.errors.contains("stopped; no process is left\n"), "\(outcome.errors)")
+        #expect(outcome.errors.contains("stopped; all nodes were shut down\n"), "\(outcome.errors)")
         #expect(outcome.errors.contains("kept: \(folder.folder)/huddle-demo-"))
     }
 

@@ -18,7 +18,7 @@ struct ExampleTests {
             ada.tell("point 7,3")
             try await bob.expect("cursor")
             bob.tell("draw 99,1")
-            try await bob.expect("start, draw X,Y")
+            try await bob.expect("commands: start, draw X,Y")
 
             let cyd = try Peer("cyd", "SharedCanvas", [], environment: environment)
             defer { cyd.stop() }
@@ -46,15 +46,15 @@ struct ExampleTests {
             ada.tell("sit x")
             try await ada.expect("you are x")
             bob.tell("sit x")
-            try await bob.expect("no: somebody sits there")
+            try await bob.expect("refused: that seat is taken")
             bob.tell("play 4")
-            try await bob.expect("no: take a seat first")
+            try await bob.expect("refused: take a seat first")
             bob.tell("sit o")
             try await bob.expect("you are o")
             bob.tell("play 4")
-            try await bob.expect("no: it is not your turn")
+            try await bob.expect("refused: it is not your turn")
             bob.tell("deal")
-            try await bob.expect("no: only who leads may do that")
+            try await bob.expect("refused: only the session's lead can deal")
             for (peer, cell, other, seen) in [
                 (ada, 0, bob, "move 1, o"), (bob, 4, ada, "move 2, x"), (ada, 1, bob, "move 3, o"),
                 (bob, 5, ada, "move 4, x"),
@@ -63,7 +63,7 @@ struct ExampleTests {
                 try await other.hears("game 1: \(seen) to play")
             }
             ada.tell("play 4")
-            try await ada.expect("no: that cell is not free")
+            try await ada.expect("refused: that cell is not free")
 
             let cyd = try Peer("cyd", "TurnGame", [], environment: environment)
             defer { cyd.stop() }

@@ -96,7 +96,7 @@ final class CanvasManager {
         do {
             try await messenger.send(Drawing(strokes: strokes), to: .only(others))
         } catch {
-            say("a newcomer has no drawing: \(error)")
+            say("cannot send the drawing to a new participant: \(error)")
         }
     }
 

@@ -22,8 +22,8 @@ struct SharedCanvas {
         let subscription = observer.$isEligibleForGroupSession.sink { isEligible in
             say(
                 isEligible
-                    ? "in the room; say `start`, or wait for who does"
-                    : "in no room; `huddle up --detach` makes one"
+                    ? "in the room; type `start`, or wait for another member to start"
+                    : "not in a room; create one with `huddle up --detach`"
             )
         }
         defer { subscription.cancel() }
@@ -37,10 +37,10 @@ struct SharedCanvas {
                 case "point" where points.count == 1: try await manager.point(at: points[0])
                 case "show": say(manager.picture)
                 case nil: break
-                default: say("start, draw X,Y X,Y …, point X,Y, or show")
+                default: say("commands: start, draw X,Y X,Y …, point X,Y, show")
                 }
             } catch {
-                say("no: \(error)")
+                say("error: \(error)")
             }
         }
     }

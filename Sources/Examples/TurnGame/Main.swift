@@ -20,8 +20,8 @@ struct TurnGame {
         let subscription = observer.$isEligibleForGroupSession.sink { isEligible in
             say(
                 isEligible
-                    ? "in the room; say `start`, or wait for who does"
-                    : "in no room; `huddle up --detach` makes one"
+                    ? "in the room; type `start`, or wait for another member to start"
+                    : "not in a room; create one with `huddle up --detach`"
             )
         }
         defer { subscription.cancel() }
@@ -34,15 +34,15 @@ struct TurnGame {
                 case "show": place.show()
                 default:
                     guard try await place.propose(line) else {
-                        say("there is no table yet: start")
+                        say("no table is open; type `start`")
                         continue
                     }
                     if words.first == "sit" { say("you are \(words.last ?? "")") }
                 }
             } catch ArbiterError.refused(let reason) {
-                say("no: \(reason)")
+                say("refused: \(reason)")
             } catch {
-                say("no: \(error)")
+                say("error: \(error)")
             }
         }
     }

@@ -22,7 +22,7 @@ final class Place {
                 self.table = table
             }
             await session.arbiter.decide { [weak self] move in
-                await self?.judge(move) ?? .refuse("nobody is at the table")
+                await self?.judge(move) ?? .refuse("the table is closed")
             }
             self.session = session
             say("table open")
@@ -32,7 +32,7 @@ final class Place {
             )
             tasks.append(Task { [weak self] in for await event in events { self?.hear(event) } })
         } catch {
-            say("no table: \(error)")
+            say("cannot join the table: \(error)")
         }
     }
 
@@ -54,14 +54,14 @@ final class Place {
             let count = table.game.moves.count
             say("game \(table.number): move \(count), \(turn.rawValue) to play")
         } else {
-            say("game \(table.number): a draw")
+            say("game \(table.number): draw")
         }
     }
 
     private var state: [UInt8] { Array((try? JSONEncoder().encode(table)) ?? Data()) }
 
     private func judge(_ move: Move) async -> MoveDecision {
-        guard let session else { return .refuse("nobody is at the table") }
+        guard let session else { return .refuse("the table is closed") }
         let objection = table.objection(
             to: String(decoding: move.payload, as: UTF8.self),
             by: move.from,

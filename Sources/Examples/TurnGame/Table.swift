@@ -27,13 +27,13 @@ struct Table: Codable, Equatable {
         switch Line(line) {
         case .sit(let mark)?:
             let isHere = present.contains { $0.id.uuidString == seats[mark] && $0 != who }
-            return isHere ? "somebody sits there" : nil
+            return isHere ? "that seat is taken" : nil
         case .play(let cell)?:
             guard seats.values.contains(me) else { return "take a seat first: sit x, or sit o" }
             guard let turn = game.turn, seats[turn] == me else { return "it is not your turn" }
             return game.mayPlay(cell) ? nil : "that cell is not free"
-        case .deal?: return who == lead ? nil : "only who leads may do that"
-        case nil: return "sit x, sit o, play CELL, deal, show, or leave"
+        case .deal?: return who == lead ? nil : "only the session's lead can deal"
+        case nil: return "commands: sit x, sit o, play CELL, deal, show, leave"
         }
     }
 

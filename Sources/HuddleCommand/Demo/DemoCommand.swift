@@ -27,7 +27,8 @@ enum DemoCommand {
                 if !invocation.wantsJSON {
                     Terminal.log(
                         stage.keepsFolder
-                            ? "stopped; no process is left" : "stopped; nothing is left behind"
+                            ? "stopped; all nodes were shut down"
+                            : "stopped; all nodes were shut down and their files removed"
                     )
                 }
                 return error.exit
@@ -141,10 +142,12 @@ final class DemoReport {
         }
         Terminal.print()
         Terminal.print(
-            "\(Style.green("✓")) \(claims.count) claims checked, all hold; \(shown(took)); "
-                + (keepsFolder ? "no process is left." : "no process and no file is left.")
+            "\(Style.green("✓")) all \(claims.count) checks passed in \(shown(took)); "
+                + (keepsFolder ? "nodes stopped." : "nodes stopped and temporary files removed.")
         )
-        Terminal.print(Style.dim("  Now for real: 'huddle up --detach', then 'huddle invite'."))
+        Terminal.print(
+            Style.dim("  To start your own room, run 'huddle up --detach', then 'huddle invite'.")
+        )
     }
 
     /// The whole as one object.

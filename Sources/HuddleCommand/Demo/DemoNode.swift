@@ -73,7 +73,7 @@ final class DemoNode {
             }
             guard waitReadable([readiness], within: .milliseconds(50))[0] else { continue }
             guard let bytes = readSome(readiness), !bytes.isEmpty else {
-                throw Failure(command, "\(name)'s process ended: \(lastLogLine)")
+                throw Failure(command, "\(name)'s process exited: \(lastLogLine)")
             }
             line += bytes
         }
@@ -81,7 +81,7 @@ final class DemoNode {
         do {
             greeting = try JSONReader.read(line.filter { $0 != UInt8(ascii: "\n") })
         } catch {
-            throw Failure(command, "\(name) said what nobody understands")
+            throw Failure(command, "\(name) sent an invalid startup response")
         }
         if let error = greeting["error"] { throw Failure(ControlFailure(json: error)) }
         port = UInt16(clamping: greeting["port"]?.whole ?? 0)
@@ -100,7 +100,7 @@ final class DemoNode {
     /// The connection to the node's control socket.
     var control: ControlClient {
         get throws(Failure) {
-            guard let connection else { throw Failure(command, "\(name) is gone") }
+            guard let connection else { throw Failure(command, "\(name) is not running") }
             return connection
         }
     }
@@ -121,7 +121,7 @@ final class DemoNode {
         } catch let error as Failure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 
@@ -161,6 +161,6 @@ final class DemoNode {
     private var lastLogLine: String {
         // Without a log the error says less, which is all there is.
         let text = (try? String(contentsOfFile: "\(folder)/log", encoding: .utf8)) ?? ""
-        return text.split(separator: "\n").last.map(String.init) ?? "it left no word"
+        return text.split(separator: "\n").last.map(String.init) ?? "its log is empty"
     }
 }

@@ -54,7 +54,7 @@ final class DemoStage {
     /// The living node called `name`.
     func node(_ name: String) throws(Failure) -> DemoNode {
         guard let node = nodes.first(where: { $0.name == name }) else {
-            throw Failure(command, "there is no node \(name)")
+            throw Failure(command, "no such node: \(name)")
         }
         return node
     }
@@ -109,7 +109,7 @@ final class DemoStage {
             try Self.checkSignals()
             if let result = try condition() { return result }
             guard SystemClock.now() < deadline else {
-                throw Failure("claim", "\(claim): not within \(shown(timeout))")
+                throw Failure("claim", "timed out after \(shown(timeout)) waiting for \(claim)")
             }
             usleep(20_000)
         }
@@ -133,7 +133,8 @@ final class DemoStage {
         let names = nodes.map(\.name).joined(separator: ", ")
         var words: [RoomWord] = []
         do {
-            return try wait("one view of \(names)", within: timeout) { () throws(Failure) in
+            return try wait("\(names) to agree on one view", within: timeout) {
+                () throws(Failure) in
                 words = try rooms(nodes)
                 guard let first = words.first else { return nil }
                 let agree = words.allSatisfy { word in
@@ -177,6 +178,7 @@ struct RoomWord: Hashable, CustomStringConvertible {
     var description: String {
         let usable = isUsable ? "" : ", not usable"
         return
-            "\(node): \(epoch) of \(viewSize) led by \(leader), state \(state.prefix(8))\(usable)"
+            "\(node): view \(epoch), \(viewSize) members, leader \(leader), state "
+            + "\(state.prefix(8))\(usable)"
     }
 }

@@ -11,9 +11,9 @@ struct DemoStory {
 
     func play() throws(Failure) {
         report.open([
-            Style.bold("Huddle: nearby machines, one shared session; no server, no account."),
-            "Here five nodes run as five processes on this machine. Each impairs its own",
-            "links as a bad network would: \(Style.yellow(conditions)). Every ✓ was checked.",
+            Style.bold("Huddle: shared sessions between nearby machines, without a server."),
+            "This demo runs five nodes as separate processes on this machine, with",
+            "injected network faults: \(Style.yellow(conditions)). Each ✓ is a check that passed.",
         ])
         try meet()
         try talk()
@@ -25,11 +25,13 @@ struct DemoStory {
     // MARK: 1
 
     private func meet() throws(Failure) {
-        report.begin("anna makes a room and invites three guests, a code for each")
+        report.begin("anna creates a room and invites three guests, each with a code")
         let began = SystemClock.now()
         try stage.start(["anna", "ben", "cleo", "dan", "emil"])
         let ports = stage.nodes.map { "\($0.name) \($0.port)" }.joined(separator: ", ")
-        report.tell("five processes on UDP \(ports): \(shown(SystemClock.now() - began))")
+        report.tell(
+            "started five processes in \(shown(SystemClock.now() - began)); UDP ports: \(ports)"
+        )
         let anna = try stage.node("anna")
         try anna.ask("room.create", [.text("name", "living room")])
         var times: [Duration] = []
@@ -37,9 +39,12 @@ struct DemoStory {
             times.append(try join(stage.node(name), by: anna))
         }
         let word = try stage.waitForOneView(of: present, within: .seconds(10))
-        report.holds("four members in one view; \(word.leader) leads", "view \(word.epoch)")
+        report.holds(
+            "all four members share one view; \(word.leader) is the leader",
+            "view \(word.epoch)"
+        )
         try checkMistypedCode()
-        report.figure("joinMedian", "joining by short code, median", median(times))
+        report.figure("joinMedian", "join by code, median", median(times))
     }
 
     /// Joins with a fresh code of `host`; the time from typing it to being a member.
@@ -59,10 +64,10 @@ struct DemoStory {
                 [.text("target", code), .text("at", address)],
                 within: .seconds(30)
             )
-            how = " (no multicast here, so with --at \(address))"
+            how = " (using --at \(address): multicast is unavailable)"
         }
         let took = SystemClock.now() - began
-        report.holds("\(guest.name) joins with \(code)\(how)", shown(took))
+        report.holds("\(guest.name) joined with code \(code)\(how)", shown(took))
         return took
     }
 
@@ -73,9 +78,9 @@ struct DemoStory {
             try guest.ask("room.join", [.text("target", "00-0000001")])
         } catch {
             guard error.code == "mistyped" else { throw error }
-            return report.holds("a mistyped code dies on the spot and costs no guess")
+            return report.holds("a mistyped code is rejected locally, without using up an attempt")
         }
-        throw Failure("claim", "a mistyped code was not noticed")
+        throw Failure("claim", "a mistyped code was not rejected")
     }
 
     /// The nodes that are in the room.
@@ -88,22 +93,22 @@ struct DemoStory {
     // MARK: 2
 
     private func talk() throws(Failure) {
-        report.begin("They start a session and all talk at once")
+        report.begin("The members start a session and send messages concurrently")
         let traffic = DemoTraffic(stage: stage, nodes: present)
         try traffic.open()
         let word = try traffic.run()
         report.holds(
-            "\(word.reliable) reliable messages: each once, in order, to everybody",
+            "\(word.reliable) reliable messages delivered to all, once and in order",
             "median \(shown(word.reliableMedian))"
         )
         report.holds(
-            "\(word.fastSent) fast ones at 60 Hz: never an old one after a newer one",
+            "\(word.fastSent) unreliable messages sent at 60 Hz, none out of order",
             "median \(shown(word.fastMedian))"
         )
-        report.figure("reliableMedian", "reliable message, median", word.reliableMedian)
-        report.figure("reliableMaximum", "reliable message, slowest", word.reliableMaximum)
-        report.figure("fastMedian", "fast message, median age", word.fastMedian)
-        report.figure("fastArrived", "fast messages that arrived", percent: word.fastPercent)
+        report.figure("reliableMedian", "reliable message latency, median", word.reliableMedian)
+        report.figure("reliableMaximum", "reliable message latency, maximum", word.reliableMaximum)
+        report.figure("fastMedian", "unreliable message latency, median", word.fastMedian)
+        report.figure("fastArrived", "unreliable messages delivered", percent: word.fastPercent)
         try raceForASeat()
     }
 
@@ -127,18 +132,18 @@ struct DemoStory {
             }
         }
         guard winners.count == 1 else {
-            throw Failure("claim", "\(winners.count) of two rivals got the same seat")
+            throw Failure("claim", "\(winners.count) of two competing writes succeeded; expected 1")
         }
         for node in present {
             let value = try node.ask("values.get", [.text("key", "seat")])["value"]?.text
             guard value == winners[0] else {
                 throw Failure(
                     "claim",
-                    "\(node.name) reads another holder of the seat: \(value ?? "-")"
+                    "\(node.name) read the wrong winner of the competing writes: \(value ?? "-")"
                 )
             }
         }
-        report.holds("two want the same free seat: \(winners[0]) got it, everybody reads so")
+        report.holds("two members race to create one key: \(winners[0]) wins on every node")
     }
 
     // MARK: 3
@@ -148,7 +153,7 @@ struct DemoStory {
         let leader = try stage.node(before.leader)
         report.begin("The leader, \(leader.name), is killed (SIGKILL)")
         let survivors = present.filter { $0 !== leader }
-        guard let writer = survivors.first else { throw Failure("demo", "nobody is left") }
+        guard let writer = survivors.first else { throw Failure("demo", "no nodes are running") }
         for node in survivors { try node.ask("subscribe", [.text("topic", "room")]) }
         let killed = SystemClock.now()
         leader.crash()
@@ -162,25 +167,28 @@ struct DemoStory {
         let gap = SystemClock.now() - killed
         let after = try stage.waitForOneView(of: survivors, within: .seconds(10))
         guard after.leader != leader.name else {
-            throw Failure("claim", "the dead \(leader.name) is still said to lead")
+            throw Failure("claim", "\(leader.name) was killed but is still reported as the leader")
         }
-        report.holds("\(after.leader) leads; the next write was accepted after", shown(gap))
+        report.holds(
+            "\(after.leader) is the new leader; the next write was accepted after",
+            shown(gap)
+        )
         for node in survivors {
             let seat = try node.ask("values.get", [.text("key", "seat")])["value"]?.text
             guard seat == "cleo" || seat == "dan" else {
                 throw Failure("claim", "\(node.name) lost a write that was acknowledged")
             }
         }
-        report.holds("no acknowledged write is lost")
-        report.figure("failover", "from the kill to the next accepted write", gap)
+        report.holds("no acknowledged write was lost")
+        report.figure("failover", "failover, until the next accepted write", gap)
     }
 
     // MARK: 4
 
     private func comeLate() throws(Failure) {
-        report.begin("emil comes late")
+        report.begin("emil joins late")
         let emil = try stage.node("emil")
-        guard let host = present.first else { throw Failure("demo", "nobody is left") }
+        guard let host = present.first else { throw Failure("demo", "no nodes are running") }
         let began = SystemClock.now()
         _ = try join(emil, by: host)
         hasEmilJoined.value = true
@@ -189,10 +197,13 @@ struct DemoStory {
         let took = SystemClock.now() - began
         let value = try emil.ask("values.get", [.text("key", "after")])["value"]?.text
         guard value == "go on" else {
-            throw Failure("claim", "emil did not get what was written before he came")
+            throw Failure("claim", "emil did not receive a value written before he joined")
         }
-        report.holds("he has it all: state \(word.state.prefix(8)) on every member", shown(took))
-        report.figure("lateJoin", "late joiner caught up", took)
+        report.holds(
+            "emil caught up: state hash \(word.state.prefix(8)) on every member",
+            shown(took)
+        )
+        report.figure("lateJoin", "late join, until caught up", took)
     }
 
     // MARK: 5
@@ -201,7 +212,7 @@ struct DemoStory {
         let nodes = present
         let sides = [Array(nodes.prefix(nodes.count / 2)), Array(nodes.dropFirst(nodes.count / 2))]
         let names = sides.map { $0.map(\.name).joined(separator: " ") }
-        report.begin("The network is cut in two: \(names[0]) | \(names[1])")
+        report.begin("The network is partitioned: \(names[0]) | \(names[1])")
         for (side, other) in [(sides[0], sides[1]), (sides[1], sides[0])] {
             let ports = JSON.array(other.map { .string("\($0.port)") })
             for node in side { try node.ask("fault.set", [JSON.Member("cut", ports)]) }
@@ -220,25 +231,28 @@ struct DemoStory {
             )
         }
         report.holds(
-            "each side goes on with a leader of its own and takes writes",
+            "each partition has its own leader and accepts writes",
             shown(SystemClock.now() - cut)
         )
         for node in nodes { try node.ask("fault.clear", [JSON.Member("cutsOnly", true)]) }
         let healed = SystemClock.now()
         let word = try stage.waitForOneView(of: nodes, within: .seconds(25), sameState: true)
         let took = SystemClock.now() - healed
-        report.holds("healed: one view of \(nodes.count), \(word.leader) leads", shown(took))
+        report.holds(
+            "partition healed: \(nodes.count) members in one view, led by \(word.leader)",
+            shown(took)
+        )
         for node in nodes {
             let key = "side \(primary)"
             let value = try node.ask("values.get", [.text("key", key)])["value"]?.text
             guard value == names[primary] else {
-                throw Failure("claim", "\(node.name) lost a write of the primary side")
+                throw Failure("claim", "\(node.name) lost a write from the primary partition")
             }
         }
         report.holds(
-            "all states are equal (\(word.state.prefix(8))), with the primary side's writes"
+            "all states match (\(word.state.prefix(8))) and include the primary partition's writes"
         )
-        report.figure("heal", "from healing to one view and equal states", took)
+        report.figure("heal", "partition healed, until states match", took)
     }
 
     // MARK: Requests that do not wait

@@ -28,12 +28,12 @@ struct DemoTraffic {
     func open() throws(Failure) {
         try nodes[0].ask("session.start", [.text("activity", "demo")])
         for node in nodes.dropFirst() {
-            try stage.wait("\(node.name) sees the session", within: .seconds(5)) {
+            try stage.wait("\(node.name) to see the session", within: .seconds(5)) {
                 () throws(Failure) in try join(node)
             }
         }
         // A message goes to those whom its sender knows, so everybody must know everybody.
-        try stage.wait("everybody sees everybody in the session", within: .seconds(5)) {
+        try stage.wait("all participants to see each other", within: .seconds(5)) {
             () throws(Failure) in try areAllKnown() ? true : nil
         }
         for node in nodes {
@@ -95,15 +95,16 @@ struct DemoTraffic {
             guard bySender.count == nodes.count - 1 else {
                 throw Failure(
                     "claim",
-                    "\(node.name) heard \(bySender.count) senders, not \(nodes.count - 1)"
+                    "\(node.name) received messages from \(bySender.count) senders; "
+                        + "expected \(nodes.count - 1)"
                 )
             }
             for messages in bySender.values {
                 guard messages.map(\.ordinal) == Array(0..<reliableCount) else {
                     throw Failure(
                         "claim",
-                        "\(node.name) got reliable messages twice, out of order, or not at all: "
-                            + "\(messages.map(\.ordinal))"
+                        "\(node.name) found duplicate, reordered or missing reliable "
+                            + "messages: \(messages.map(\.ordinal))"
                     )
                 }
                 ages += messages.map(\.age)
@@ -119,7 +120,7 @@ struct DemoTraffic {
                 try received(by: node, channel("cursor", lane: "fast")).values.first ?? []
             let ordinals = messages.map(\.ordinal)
             guard zip(ordinals, ordinals.dropFirst()).allSatisfy({ $0 < $1 }) else {
-                throw Failure("claim", "\(node.name) got an old fast message after a newer one")
+                throw Failure("claim", "\(node.name) received an unreliable message out of order")
             }
             fastAges += messages.map(\.age)
         }
@@ -130,7 +131,7 @@ struct DemoTraffic {
         guard word.fastPercent > 50 else {
             throw Failure(
                 "claim",
-                "only \(decimals(word.fastPercent, 0)) % of the fast messages came"
+                "only \(decimals(word.fastPercent, 0)) % of the unreliable messages arrived"
             )
         }
         return word
@@ -152,7 +153,7 @@ struct DemoTraffic {
             let parts = (message["text"]?.text ?? "").split(separator: "@")
             guard parts.count == 2, let ordinal = Int(parts[0]), let sent = Int64(parts[1]),
                 let at = message["at"]?.whole
-            else { throw Failure("claim", "\(node.name) got a message that nobody sent") }
+            else { throw Failure("claim", "\(node.name) received a message that was never sent") }
             bySender[message.shown("from"), default: []].append(
                 Received(ordinal: ordinal, age: .nanoseconds(at - sent))
             )
@@ -183,7 +184,7 @@ struct DemoTraffic {
         } catch let error as Failure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 
@@ -195,7 +196,7 @@ struct DemoTraffic {
         } catch let error as Failure {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 }
