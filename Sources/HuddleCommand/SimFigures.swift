@@ -55,7 +55,7 @@ enum SimFigures {
             count = 0
         }
         if !options.isJSON {
-            Terminal.print(missed == 0 ? "\nevery goal is kept" : "\n\(missed) goals are missed")
+            Terminal.print(missed == 0 ? "\nall goals met" : "\n\(missed) goal(s) missed")
         }
         return missed == 0 ? 0 : 1
     }
@@ -89,9 +89,9 @@ enum SimFigures {
 
     private static func head(_ trials: Int) -> String {
         """
-        \(trials) trials a line: p50 / p99 / most, and the goal for p50 / p99. One way takes
-        \(range) ms; a commit is measured at a round trip of 2 ms. A quiet room is watched for
-        60 s a trial, 20 s at n = 16 and 4 s at n = 64.
+        Simulated, \(trials) trials per row: p50 / p99 / max, then the goal for p50 / p99.
+        One-way delay is \(range) ms; commits are measured with a round-trip time of 2 ms.
+        An idle room is observed for 60 s per trial (20 s at n = 16, 4 s at n = 64).
 
         """
     }
@@ -105,9 +105,9 @@ enum SimFigures {
     private static func title(_ figure: Figure) -> String {
         switch figure {
         case .failover: "leader killed, next write"
-        case .outage: "  the same, at one member"
+        case .outage: "  outage at one member"
         case .leave: "leader leaves, next write"
-        case .heal: "cut healed, one view"
+        case .heal: "partition healed, one view"
         case .join: "late join, 1 MB, usable"
         case .commit: "write at the leader"
         case .write: "write at a member"
@@ -131,12 +131,12 @@ enum SimFigures {
             line += padded("\(three.joined(separator: " / ")) \(row.figure.unit)", 24)
             line += padded("of \(samples.values.count)", 10)
         }
-        if row.stuck > 0 { line += "\(row.stuck) without an end  " }
+        if row.stuck > 0 { line += "\(row.stuck) timed out  " }
         if let goal = row.goal {
             let median = goal.median.map { number($0) + " / " } ?? ""
             line += padded("goal \(median)\(number(goal.most))", 16)
         }
-        if row.goal != nil || !row.isKept { line += row.isKept ? "kept" : "BROKEN" }
+        if row.goal != nil || !row.isKept { line += row.isKept ? "met" : "MISSED" }
         while line.hasSuffix(" ") { line.removeLast() }
         return line
     }

@@ -42,7 +42,7 @@ enum SimReport {
     static func violation(_ report: RunReport) -> String {
         guard let violation = report.violation else { return "" }
         return """
-              seed \(report.seed) breaks the invariant: \(violation.invariant)
+              seed \(report.seed) breaks the invariant: \(violation.label)
               seen: \(violation.detail)
               commit: \(SourceCommit.name)
               the last events:
@@ -80,5 +80,26 @@ enum SimReport {
         let data = try? JSONSerialization.data(withJSONObject: object, options: [.sortedKeys])
         // Only numbers, texts and arrays stand in the object, so this cannot fail.
         return data.flatMap { String(data: $0, encoding: .utf8) } ?? "{}"
+    }
+}
+
+extension Violation {
+    /// The invariant as shown to people; programs match `invariant` in JSON output.
+    var label: String {
+        switch invariant {
+        case RegisterHistory.invariant:
+            "at most one compare-and-set of a given value succeeds in a branch"
+        case Acknowledgments.invariant:
+            "no node acknowledges entries from a view older than the one it promised"
+        case Equivocation.invariant: "an honest leader is never accused of equivocation"
+        case PrimaryChain.invariant:
+            "committed primary views form one chain, and each preserves all earlier commits"
+        case ReliableOrder.invariant:
+            "a reliable message reaches every remaining recipient exactly once, in channel order"
+        case SingleHistory.invariant:
+            "under the majority policy, each index has one committed entry and each epoch "
+                + "counter has one committing leader"
+        default: invariant
+        }
     }
 }

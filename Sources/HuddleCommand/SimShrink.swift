@@ -12,12 +12,13 @@ enum SimShrink {
         let end = clock.now + options.shrinkLimit
         var shrinker = Shrinker(script, breaking: violation, isOver: { clock.now >= end })
         guard shrinker.run() else {
-            return "  the script of this run breaks nothing: the failure needs more than it says"
+            return "  cannot shrink: this run's script does not reproduce the failure"
         }
         let count = "\(shrinker.script.lines.count) of \(script.lines.count)"
         return """
-              shrunk to \(count) lines in \(shrinker.trials) runs; it breaks: \(shrinker.violation)
-              play it: huddle sim --script - <<'END'
+              shrunk to \(count) lines in \(shrinker.trials) runs; violation: \
+            \(shrinker.violation)
+              replay it: huddle sim --script - <<'END'
             \(shrinker.script.text)END
             """
     }

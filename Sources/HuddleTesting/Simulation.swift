@@ -97,7 +97,7 @@ public final class Simulation: Sendable {
             task.cancel()
             throw SimulationError.notAdmitted(
                 participant: name,
-                "not within \(Self.entry) of virtual time"
+                "timed out after \(Self.entry) of virtual time"
             )
         }
         return try await task.value

@@ -47,12 +47,13 @@ extension InFlight: CustomStringConvertible {
     public var description: String {
         switch kind {
         case .closure: "\(participant) is running a closure"
-        case .entry: "\(participant) is entering the room"
-        case .commands(let count): "\(participant) waits for \(count) answers of the room"
-        case .messages(let count): "\(participant) waits for \(count) messages to arrive"
-        case .noView: "\(participant) is in no view"
-        case .otherView(let other): "\(participant) and \(other) are in two views"
-        case .otherState(let other): "\(participant) and \(other) differ in the room's state"
+        case .entry: "\(participant) is joining the room"
+        case .commands(let count):
+            "\(participant) is waiting for \(count) response(s) from the room"
+        case .messages(let count): "\(participant) is waiting for \(count) message(s) to arrive"
+        case .noView: "\(participant) has no membership view"
+        case .otherView(let other): "\(participant) and \(other) have different membership views"
+        case .otherState(let other): "\(participant) and \(other) have different room states"
         }
     }
 }
@@ -62,19 +63,20 @@ extension SimulationError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .unsettled(let duration, let flights):
-            "after \(duration) of virtual time there is still under way: \(Self.list(flights))"
+            "the simulation did not settle within \(duration) of virtual time; pending: "
+                + "\(Self.list(flights))"
         case .unfinished(let participant, let duration, let flights):
             "\(participant)'s closure has not returned after \(duration) of virtual time; "
-                + "under way: \(Self.list(flights))"
+                + "pending: \(Self.list(flights))"
         case .over(let participant):
-            "\(participant)'s simulation is gone, since nobody kept it: hold the `Simulation` to the end of "
-                + "the test, by a property or `withExtendedLifetime`"
+            "\(participant)'s simulation was deallocated; keep the `Simulation` alive until "
+                + "the test ends, in a property or with `withExtendedLifetime`"
         case .notAdmitted(let participant, let why):
-            "\(participant) could not enter the simulated room: \(why)"
+            "\(participant) could not join the simulated room: \(why)"
         }
     }
 
     private static func list(_ flights: [InFlight]) -> String {
-        flights.isEmpty ? "nothing known" : flights.map(\.description).joined(separator: "; ")
+        flights.isEmpty ? "unknown" : flights.map(\.description).joined(separator: "; ")
     }
 }

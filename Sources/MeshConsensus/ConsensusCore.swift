@@ -264,7 +264,7 @@ extension ConsensusCore {
                 "catching up from \(catchUp.source.tag >> 56) target \(catchUp.target != nil)"
             )
         }
-        if let talk { parts.append("talk with \(talk.peer.tag >> 56)") }
+        if let talk { parts.append("negotiating a merge with \(talk.peer.tag >> 56)") }
         if let departure { parts.append("leaving since \(departure.since)") }
         if !challenges.isEmpty { parts.append("challenges \(challenges.count)") }
         parts.append("via \(joinVia.map { $0.tag >> 56 }) \(statistics)")

@@ -17,7 +17,7 @@ package enum FaultUnits {
         _ text: String,
         _ key: String
     ) throws(FaultSyntaxError) -> Double {
-        let value = try number(text, key, ["%": 1], "a share such as 2%")
+        let value = try number(text, key, ["%": 1], "a percentage such as 2%")
         guard value <= 100 else {
             throw FaultSyntaxError(key: key, reason: "`\(text)` is over 100%")
         }
@@ -34,7 +34,7 @@ package enum FaultUnits {
         guard value >= 1, value <= 1e12 else {
             throw FaultSyntaxError(
                 key: key,
-                reason: "`\(text)`: from 1bit/s on; use `down` for none"
+                reason: "`\(text)` is below 1bit/s; use `down` to block the link"
             )
         }
         return whole(value)
@@ -55,7 +55,7 @@ package enum FaultUnits {
         if text.hasSuffix("pkt") {
             let count = try number(text, key, ["pkt": 1], "a number of datagrams such as 25pkt")
             guard count >= 1, count <= 100_000 else {
-                throw FaultSyntaxError(key: key, reason: "`\(text)`: from 1pkt to 100000pkt")
+                throw FaultSyntaxError(key: key, reason: "`\(text)` must be from 1pkt to 100000pkt")
             }
             return .packets(Int(count))
         }
@@ -74,7 +74,7 @@ package enum FaultUnits {
             let high = Int(range.upperBound)
             throw FaultSyntaxError(
                 key: key,
-                reason: "`\(text)` is no number from \(low) to \(high)"
+                reason: "`\(text)` is not a number from \(low) to \(high)"
             )
         }
         return value

@@ -78,7 +78,10 @@ extension LinkConditions {
         case "jitter": jitter = try FaultUnits.time(value, key)
         case "dist":
             guard let known = DelayDistribution(rawValue: value) else {
-                throw FaultSyntaxError(key: key, reason: "`\(value)`: uniform, normal or pareto")
+                throw FaultSyntaxError(
+                    key: key,
+                    reason: "`\(value)` is not uniform, normal or pareto"
+                )
             }
             distribution = known
         case "rate": rateBitsPerSecond = try FaultUnits.rate(value, key)
@@ -116,7 +119,10 @@ extension LinkConditions {
         case "wifi-busy": .gilbertElliott(GilbertElliott(enterBad: 0.01, leaveBad: 0.25))
         case "lte-handover": .gilbertElliott(GilbertElliott(enterBad: 0.001, leaveBad: 0.05))
         default:
-            throw FaultSyntaxError(key: "preset", reason: "`\(value)`: wifi-busy or lte-handover")
+            throw FaultSyntaxError(
+                key: "preset",
+                reason: "`\(value)` is not wifi-busy or lte-handover"
+            )
         }
     }
 
@@ -137,13 +143,14 @@ extension LinkConditions {
 
     private static func unknown(_ key: String) -> String {
         if key == "loss_corr" {
-            return "refused: netem's correlation destroys the mean; write loss 5% loss_burst 3"
+            return "not supported, because netem-style correlation changes the mean loss rate; "
+                + "use loss_burst, as in loss 5% loss_burst 3"
         }
         let nearest = keys.min { distance($0, key) < distance($1, key) }
         guard let nearest, distance(nearest, key) <= 2 else {
-            return "unknown word; known are \(keys.joined(separator: " "))"
+            return "unknown keyword; valid keywords are \(keys.joined(separator: " "))"
         }
-        return "unknown word; did you mean \(nearest)?"
+        return "unknown keyword; did you mean \(nearest)?"
     }
 
     /// The number of letters to change, add or drop (Levenshtein).

@@ -20,7 +20,7 @@ struct ErrorTests {
         } catch let error as SimulationError {
             let flight = InFlight(participant: "A", kind: .messages(1))
             #expect(error == .unsettled(after: .milliseconds(300), [flight]))
-            #expect("\(error)".contains("A waits for 1 messages"))
+            #expect("\(error)".contains("A is waiting for 1 message(s)"))
         }
     }
 

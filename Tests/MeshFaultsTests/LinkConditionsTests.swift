@@ -86,7 +86,7 @@ import Testing
             ("loss 5% loss 6%", "twice"), ("loss 60% loss_burst 1", "burst / (1 + burst)"),
             ("loss_burst 3", "needs `loss`"), ("bits 65", "64"), ("queue infinite", "40ms"),
             ("delay nanms", "40ms"), ("delay 1e9s", "40ms"), ("dist gamma", "pareto"),
-            ("ge 1%", "p/r/h/k"), ("ge 0%/0%", "p/r/h/k"), ("banana", "known are"),
+            ("ge 1%", "p/r/h/k"), ("ge 0%/0%", "p/r/h/k"), ("banana", "valid keywords are"),
         ]
     )
     func refused(text: String, hint: String) {

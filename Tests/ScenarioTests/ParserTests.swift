@@ -34,7 +34,7 @@ import Testing
             line: "A put k 1 -> fine",
             answer: "expected ok, refused, value or unanswered, found `fine`"
         ),
-        Wrong(line: "A create now", answer: "expected nothing more, found `now`"),
+        Wrong(line: "A create now", answer: "expected the end of the line, found `now`"),
         Wrong(line: "expect C role member", answer: "expected one of the nodes A B, found `C`"),
         Wrong(
             line: "expect all role king",
@@ -47,7 +47,7 @@ import Testing
         Wrong(line: "expect all views < 3", answer: "expected <=, >= or =, found `<`"),
         Wrong(
             line: "expect all role member for 3s",
-            answer: "expected `within TIME` or nothing more, found `for`"
+            answer: "expected `within TIME` or the end of the line, found `for`"
         ),
         Wrong(
             line: "never view-change in 9s..5s",
@@ -71,12 +71,12 @@ import Testing
         ),
         Wrong(line: "expect all conflicts 2", answer: "expected `none`, found `2`"),
         Wrong(line: "A ack", answer: "expected a key, found the end of the line"),
-        Wrong(line: "cut A B", answer: "expected nothing more, found `B`"),
+        Wrong(line: "cut A B", answer: "expected the end of the line, found `B`"),
         Wrong(
             line: "cut A->C",
             answer: "expected a direction such as A->B or A<->B, found `A->C`"
         ),
-        Wrong(line: "link * los 3%", answer: "los: unknown word; did you mean loss?"),
+        Wrong(line: "link * los 3%", answer: "los: unknown keyword; did you mean loss?"),
         Wrong(line: "pause A", answer: "expected `for TIME`, found the end of the line"),
         Wrong(line: "done", answer: "`done` without a `repeat`"),
         Wrong(line: "repeat 3 every 1s", answer: "this `repeat` has no `done`"),
@@ -127,10 +127,10 @@ import Testing
     }
 
     static let wrongMerges = [
-        Wrong(line: "merge loser 4@A", answer: "A was told of 1 merges: winner 3@A loser 3@B"),
-        Wrong(line: "outcome 3@B:4 conflict", answer: "A was told applied of 3@B:4"),
-        Wrong(line: "outcome 9@B:4 applied", answer: "A was told nothing of 9@B:4"),
-        Wrong(line: "conflicts none", answer: "A there are no sessions"),
+        Wrong(line: "merge loser 4@A", answer: "A reported 1 merge(s): winner 3@A loser 3@B"),
+        Wrong(line: "outcome 3@B:4 conflict", answer: "A reported applied for 3@B:4"),
+        Wrong(line: "outcome 9@B:4 applied", answer: "A reported nothing for 9@B:4"),
+        Wrong(line: "conflicts none", answer: "A has no sessions"),
     ]
 
     @Test("what was told of a merge stands in the answer to a wrong fact", arguments: wrongMerges)

@@ -34,8 +34,8 @@ import Testing
                 == lines[3]
         )
         #expect(difference.statement == lines[3])
-        #expect(scenario.difference(from: lines + ["more"])?.statement == "the transcript's end")
-        #expect(scenario.difference(from: lines.dropLast())?.reason == "the run ends sooner")
+        #expect(scenario.difference(from: lines + ["more"])?.statement == "end of transcript")
+        #expect(scenario.difference(from: lines.dropLast())?.reason == "the run ended earlier")
     }
 
     @Test("a file says which report it is from and what must hold", arguments: ScenarioFiles.all)

@@ -87,7 +87,7 @@ package struct AcknowledgedWrites: Sendable {
             guard let kept, kept >= write.number else {
                 throw Violation(
                     Self.invariant,
-                    "\(write) at \(position) is gone; the state has "
+                    "\(write) at \(position) was lost; the state has "
                         + (kept.map { "\($0)" } ?? "nothing")
                 )
             }

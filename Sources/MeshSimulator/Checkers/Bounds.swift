@@ -16,7 +16,10 @@ package struct Bounds: Sendable {
 
     package func check(_ life: Life, spins: Int) throws(Violation) {
         guard spins > Self.spins else { return }
-        throw Violation(Self.invariant, "\(life) armed a passed deadline \(spins) times in a row")
+        throw Violation(
+            Self.invariant,
+            "\(life) set an already expired deadline \(spins) times in a row"
+        )
     }
 
     package func check(

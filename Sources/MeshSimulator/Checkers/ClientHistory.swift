@@ -233,8 +233,9 @@ package struct ClientHistory: Sendable {
             }
             throw Violation(
                 Self.invariant,
-                "register \(register), branch of \(epoch): no order of its \(history.count) "
-                    + "operations lets \(history[stuckAt]) return; \(longest) fit; the last: "
+                "register \(register), branch of \(epoch): no linearization of its "
+                    + "\(history.count) operations explains \(history[stuckAt]); at most "
+                    + "\(longest) can be ordered; last operations: "
                     + near.suffix(6).map(\.description).joined(separator: ", ")
             )
         }

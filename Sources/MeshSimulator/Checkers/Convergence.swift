@@ -26,7 +26,9 @@ package struct Convergence: Sendable {
                 return "\(seen.life) has promised \(seen.promised), its view is \(view.epoch)"
             }
         }
-        guard core.count(where: { $0.role == .leader }) == 1 else { return "nobody leads yet" }
+        guard core.count(where: { $0.role == .leader }) == 1 else {
+            return "there is no single leader yet"
+        }
         for seen in core where seen.appliedHash != first.appliedHash {
             return "\(first.life) applied \(first.applied), \(seen.life) \(seen.applied)"
         }

@@ -29,7 +29,10 @@ package struct EpochUniqueness: Sendable {
         shapes[view.epoch] = shape
         guard seen.role == .leader else { return }
         guard view.epoch.proposer == seen.tag else {
-            throw Violation(Self.invariant, "\(seen.life) leads \(view.epoch) of somebody else")
+            throw Violation(
+                Self.invariant,
+                "\(seen.life) leads \(view.epoch), which another node proposed"
+            )
         }
         if let known = leaders[view.epoch], known != seen.life {
             throw Violation(Self.invariant, "\(known) and \(seen.life) both lead \(view.epoch)")

@@ -26,7 +26,10 @@ package struct ExactlyOnce: Sendable {
         let hash = SipHash.hash(result)
         if let known = results[position] {
             guard known == hash else {
-                throw Violation(Self.invariant, "two results of the command at \(position)")
+                throw Violation(
+                    Self.invariant,
+                    "the command at \(position) has two different results"
+                )
             }
             return
         }

@@ -27,7 +27,7 @@ package struct FastFreshness: Sendable {
         if let known = newest[stream], known >= number {
             throw Violation(
                 Self.invariant,
-                "\(number) of key \(key) came after \(known), \(sender) -> \(receiver)"
+                "message \(number) for key \(key) arrived after \(known), \(sender) -> \(receiver)"
             )
         }
         newest[stream] = number

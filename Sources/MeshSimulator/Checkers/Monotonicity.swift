@@ -62,6 +62,6 @@ package struct Monotonicity: Sendable {
         _ old: String,
         _ new: String
     ) -> Violation {
-        Violation(Self.invariant, "\(what) of \(seen.life) fell from \(old) to \(new)")
+        Violation(Self.invariant, "\(what) of \(seen.life) decreased from \(old) to \(new)")
     }
 }

@@ -47,7 +47,7 @@ package struct ParticipantLifecycle: Sendable {
         guard phases[sight] == .present else {
             throw Violation(
                 Self.invariant,
-                "\(observer) saw \(participant) leave that was not there"
+                "\(observer) saw \(participant) leave while not in the session"
             )
         }
         phases[sight] = .left
@@ -78,7 +78,7 @@ package struct ParticipantLifecycle: Sendable {
         guard phases[sight] == .present else {
             throw Violation(
                 Self.invariant,
-                "\(observer) got a message of \(participant), which is not there"
+                "\(observer) received a message from \(participant), which is not in the session"
             )
         }
     }

@@ -29,7 +29,8 @@ package struct SingleHistory: Sendable {
         if let proposer, proposer != epoch.proposer {
             throw Violation(
                 Self.invariant,
-                "\(epoch) committed, and another of its counter by \(hexadecimal(proposer))"
+                "\(epoch) committed, as did an epoch with the same counter proposed by "
+                    + "\(hexadecimal(proposer))"
             )
         }
     }

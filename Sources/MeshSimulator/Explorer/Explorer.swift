@@ -67,7 +67,7 @@ package struct Explorer {
     /// sees the report after each round.
     package mutating func run(progress: (Report) -> Void = { _ in }) -> Report {
         guard let start = ExploredState(options) else {
-            report.violation = Violation("a room forms on a perfect network", "it did not")
+            report.violation = Violation("a room forms on a perfect network", "no room was formed")
             return report
         }
         for depth in 1...max(1, options.depth) {

@@ -115,8 +115,8 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
         let life = waiting.value.life
         let process = world.nodes[life.node].process
         return
-            "\(due.count) requests are not answered, the first, \(waiting.value.request), of "
-            + "\(life): \(process?.consensus.diagnostics ?? "")"
+            "\(due.count) requests are unanswered; the first is \(waiting.value.request) "
+            + "from \(life): \(process?.consensus.diagnostics ?? "")"
     }
 
     override var diagnosis: String {
@@ -158,7 +158,8 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
         case .consensus(.evidence(let against, let head, let other)):
             throw Violation(
                 Equivocation.invariant,
-                "\(life) against \(against): \(head) and \(other.map { "\($0)" } ?? "its log")"
+                "\(life) accuses \(against): \(head) conflicts with "
+                    + "\(other.map { "\($0)" } ?? "its log")"
             )
         case .consensus(.branchDiscarded(let entries)):
             world.note("discarded \(entries.count) entries", node: life.node)

@@ -63,7 +63,7 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
         for left in live {
             for right in live where left.index != right.index {
                 guard left.process.isConnected(right.process.process) else {
-                    return "n\(left.index) has no pair with n\(right.index)"
+                    return "n\(left.index) has no connection to n\(right.index)"
                 }
             }
         }
@@ -86,7 +86,10 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
         case .disconnected(let peer, let incarnation, let reason):
             world.note("disconnected \(name(peer, incarnation)) \(reason)", node: life.node)
         case .violation(let peer):
-            throw Violation("no endpoint of ours breaks the protocol", "\(life) says \(peer) does")
+            throw Violation(
+                "no endpoint of ours breaks the protocol",
+                "\(life) reports a violation by \(peer)"
+            )
         case .refused(let request):
             guard let entry = sent.removeValue(forKey: request) else { return }
             reliable.fail(entry.number, on: entry.stream)
@@ -108,12 +111,16 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
         do {
             probe = try ProbeMessage(message.bytes)
         } catch {
-            throw Violation("a message arrives as it was sent", "\(life) got other bytes: \(error)")
+            throw Violation(
+                "a message arrives as it was sent",
+                "\(life) received corrupted data: \(error)"
+            )
         }
         guard name(peer, incarnation) == probe.sender.description else {
             throw Violation(
                 "a message is from the peer it names",
-                "\(life) got one of \(probe.sender) from \(name(peer, incarnation))"
+                "\(life) received a message from \(probe.sender) attributed to "
+                    + "\(name(peer, incarnation))"
             )
         }
         switch message.lane {

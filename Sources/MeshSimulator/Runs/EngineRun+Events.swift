@@ -25,7 +25,7 @@ extension EngineRun {
         case .roomRecord(let record): records[life.node] = record
         case .roomPhase(let phase): try note(phase, life)
         case .evidence(let against):
-            throw Violation(Equivocation.invariant, "\(life) against \(against)")
+            throw Violation(Equivocation.invariant, "\(life) accuses \(against)")
         case .branchDiscarded(let lost):
             world.note("discarded \(lost.count) writes", node: life.node)
             // A merge may bring back who had left on the branch that lost.
@@ -115,14 +115,17 @@ extension EngineRun {
         do {
             probe = try ProbeMessage(message.payload)
         } catch {
-            throw Violation("a message arrives as it was sent", "\(life) got other bytes: \(error)")
+            throw Violation(
+                "a message arrives as it was sent",
+                "\(life) received corrupted data: \(error)"
+            )
         }
         let room = world.nodes[life.node].process?.room
         let process = room?.session(session)?.participant(message.from)?.process
         if let process, lives[process] != probe.sender {
             throw Violation(
                 "a message is from the participant it names",
-                "\(life) got one of \(probe.sender) in the name of another"
+                "\(life) received a message from \(probe.sender) attributed to another sender"
             )
         }
         try lifecycle.receive(from: message.from, at: life)

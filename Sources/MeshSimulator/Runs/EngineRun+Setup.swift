@@ -33,7 +33,10 @@ extension EngineRun {
         let invite = takeRequest(founder, .control)
         try perform(.openInvite(invite), on: founder)
         guard case .inviteOpened(_, let open)? = answers[invite] else {
-            throw Violation("a member can open an invitation", "\(life(founder)) could not")
+            throw Violation(
+                "a member can open an invitation",
+                "\(life(founder)) failed to open one"
+            )
         }
         let join = takeRequest(index, .control)
         let near = draw.happens(0.3) ? world.nodes[founder].address : nil
@@ -82,7 +85,7 @@ extension EngineRun {
         while !condition() {
             guard world.time < end else {
                 let obstacle = Convergence().obstacle(core())
-                throw Violation(claim, obstacle ?? "\(core().count) of \(swarm.nodes) are in")
+                throw Violation(claim, obstacle ?? "\(core().count) of \(swarm.nodes) nodes joined")
             }
             try advance(to: world.time + .milliseconds(5))
         }

@@ -100,11 +100,12 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     override func unfinished() -> String? {
         for node in world.nodes where node.process != nil && !leavers.contains(node.index) {
             guard let role = node.process?.role, role == .member || role == .leader else {
-                return "n\(node.index) runs and is not in the room"
+                return "n\(node.index) is running but is not in the room"
             }
         }
         if let waiting = pending.filter({ !$0.value.request.isSend }).min(by: { $0.key < $1.key }) {
-            return "\(waiting.value.life) waits for its request \(waiting.value.request)"
+            return "\(waiting.value.life) is waiting for a response to request "
+                + "\(waiting.value.request)"
         }
         return reliable.obstacle
     }

@@ -297,7 +297,7 @@ package class SimulationRun<Process: MeshProcess> {
         let stability = options.seed % 16 == 0 ? Self.longStability : Self.stability
         try advance(to: max(end, world.time + stability))
         guard core().allSatisfy({ $0.view?.epoch == view }) else {
-            throw Violation(Convergence.stability, "\(view ?? .zero) was followed by another")
+            throw Violation(Convergence.stability, "view \(view ?? .zero) was replaced")
         }
         try finish()
         if let survivor = core().first?.life.node, let process = world.nodes[survivor].process {

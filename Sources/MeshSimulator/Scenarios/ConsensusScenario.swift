@@ -37,7 +37,7 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
         case .join(nil): command = .join
         case .join(let via?):
             guard let process = world.nodes[via].process?.process else {
-                throw failure("\(scenario.nodes[via]) runs no process")
+                throw failure("\(scenario.nodes[via]) is not running")
             }
             command = .joinVia(process)
         case .leave: command = .leave
@@ -61,7 +61,7 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
             command = .read(request: request, isLocal ? .local : .linearizable)
         case .startSession, .joinSession, .leaveSession, .endSession, .takeLead, .giveLead,
             .acknowledgeConflict:
-            throw failure("there are no sessions on this layer: write `layer engine`")
+            throw failure("this layer has no sessions; use `layer engine`")
         }
         try take(world.perform(command, on: index))
     }
@@ -149,7 +149,7 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
         for node in world.nodes {
             if let process = node.process?.process, names[process.tag] == name { return process }
         }
-        throw failure("\(name) does not run")
+        throw failure("\(name) is not running")
     }
 
     private func register(_ key: String) -> UInt64 {

@@ -35,7 +35,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         case .join(let via): command = .resumeRoom(request, try record(for: index, via))
         case .leave: command = .leaveRoom(request)
         case .adoptPrimary: command = .adoptPrimary
-        case .kick: throw failure("`kick` is of the consensus layer")
+        case .kick: throw failure("`kick` requires `layer consensus`")
         case .put(let key, let value, let demands):
             let (session, key) = try split(key)
             command = submit(request, .put(key: key, value: Array(value.utf8)), session, demands)
@@ -90,7 +90,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             return submit(request, .takeLead, session(name), Scenario.Demands())
         case .giveLead(let name, let to):
             guard let participant = participant(to, session(name)) else {
-                throw failure("\(to) is no participant of \(name)")
+                throw failure("\(to) is not a participant in \(name)")
             }
             return submit(
                 request,
@@ -115,7 +115,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
     private func record(for index: Int, _ via: Int?) throws(ScenarioFailure) -> RoomRecord {
         let known = [via, index].compactMap { $0 } + Array(scenario.nodes.indices)
         guard var record = known.lazy.compactMap({ self.records[$0] }).first else {
-            throw failure("nobody has a record of the room yet")
+            throw failure("no node has a record of the room yet")
         }
         if let via { record.addresses = [world.nodes[via].address] }
         return record
@@ -248,7 +248,9 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         switch fact {
         case .session(let name, _), .participants(let name, _, _), .away(let name, _),
             .lead(let name, _):
-            guard process.room?.session(session(name)) != nil else { return "has no \(name)" }
+            guard process.room?.session(session(name)) != nil else {
+                return "has no session \(name)"
+            }
             let all = participants(name, process).joined(separator: ",")
             let away = participants(name, process) { !$0.isPresent }.joined(separator: ",")
             return
@@ -306,7 +308,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
 
     private func split(_ key: String) throws(ScenarioFailure) -> (SessionID, String) {
         guard let slash = key.firstIndex(of: "/") else {
-            throw failure("write SESSION/KEY on the engine layer: `\(key)`")
+            throw failure("expected SESSION/KEY on the engine layer, found `\(key)`")
         }
         return (session(String(key[..<slash])), String(key[slash...].dropFirst()))
     }

@@ -137,7 +137,7 @@ extension ScenarioRun {
 
     private func requireMessages() throws(ScenarioFailure) {
         guard scenario.layer == .consensus else {
-            throw failure("messages are sealed on the engine layer: write `layer consensus`")
+            throw failure("messages are encrypted on the engine layer; use `layer consensus`")
         }
     }
 
@@ -145,10 +145,12 @@ extension ScenarioRun {
         try requireMessages()
         let key = ScenarioGate.Kept(type: forgery.type, from: forgery.link.from)
         guard let original = gate.newest[key] else {
-            throw failure("\(scenario.nodes[forgery.link.from]) sent no \(forgery.type.name) yet")
+            throw failure(
+                "\(scenario.nodes[forgery.link.from]) has not sent \(forgery.type.name) yet"
+            )
         }
         guard let receiver = world.nodes[forgery.link.to].process?.process.tag else {
-            throw failure("\(scenario.nodes[forgery.link.to]) runs no process")
+            throw failure("\(scenario.nodes[forgery.link.to]) is not running")
         }
         let bytes = ConsensusProcess.forged(original, forgery, receiver: receiver)
         world.inject(bytes, from: forgery.link.from, to: forgery.link.to)

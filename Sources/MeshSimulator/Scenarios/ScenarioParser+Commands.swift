@@ -45,7 +45,7 @@ extension ScenarioParser {
         }
         if words.take("cas") {
             let key = try words.next("a key")
-            let expected = try words.next("the value expected")
+            let expected = try words.next("the value to compare with")
             let value = try words.next("a value")
             return .compareAndSet(
                 key: key,
@@ -80,7 +80,7 @@ extension ScenarioParser {
                 case "fixed": mode = .fixed
                 case "switchable": mode = .switchable
                 case "none": mode = .none
-                default: throw words.expected("fixed, switchable or none before this")
+                default: throw words.expected("fixed, switchable or none after `lead`")
                 }
             }
             return .startSession(

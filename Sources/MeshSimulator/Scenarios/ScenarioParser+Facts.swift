@@ -41,7 +41,10 @@ extension ScenarioParser {
             var claim = Scenario.Claim(fact: try self.fact(head, &fact))
             if !mayWait, fact.take("in") { claim.range = try range(&fact) }
             if mayWait, index == parts.count - 1, fact.take("within") { within = try fact.time() }
-            try fact.finish(mayWait ? "`within TIME` or nothing more" : "`in A..B` or nothing more")
+            try fact.finish(
+                mayWait
+                    ? "`within TIME` or the end of the line" : "`in A..B` or the end of the line"
+            )
             claims.append(claim)
         }
         return (claims, within)
@@ -92,7 +95,7 @@ extension ScenarioParser {
             guard ScenarioCounters.names.contains(name) else {
                 throw ScenarioSyntaxError(
                     line: words.line,
-                    reason: "expected a counter of "
+                    reason: "expected one of the counters "
                         + "\(ScenarioCounters.names.joined(separator: ", ")), found `\(name)`"
                 )
             }

@@ -134,7 +134,7 @@ extension ScenarioParser {
     }
 
     private static let typeNames =
-        "message types such as HB,APPEND of "
+        "message types such as HB,APPEND, chosen from "
         + MessageType.allCases.map(\.name).joined(separator: " ")
 
     /// `before TYPE [to NODE]` or `after TYPE [to NODE]`, or nothing.
@@ -161,7 +161,9 @@ extension ScenarioParser {
         forgery.readdresses = readdresses
         while !words.isEmpty {
             if words.take("commit") {
-                guard type == .hb || type == .hback else { throw words.expected("no commit") }
+                guard type == .hb || type == .hback else {
+                    throw words.expected("`commit` only with HB or HBACK")
+                }
                 forgery.commit = try words.number("a number")
             } else if words.take("sender") {
                 if words.take("nobody") {

@@ -39,8 +39,9 @@ extension Scenario {
         let above = source.split(separator: "\n", omittingEmptySubsequences: false).count + 1
         return ScenarioFailure(
             line: above + index + 1,
-            statement: index < golden.count ? String(golden[index]) : "the transcript's end",
-            reason: index < lines.count ? "the run says `\(lines[index])`" : "the run ends sooner"
+            statement: index < golden.count ? String(golden[index]) : "end of transcript",
+            reason: index < lines.count
+                ? "the run produced `\(lines[index])`" : "the run ended earlier"
         )
     }
 }
@@ -173,7 +174,7 @@ struct ScenarioParser {
                     name.first?.isUppercase == true
                     && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
                 guard isName else { throw words.expected("a node's name such as A or B2") }
-                guard !scenario.nodes.contains(name) else { throw words.expected("another name") }
+                guard !scenario.nodes.contains(name) else { throw words.expected("a unique name") }
                 scenario.nodes.append(name)
             }
             _ = try words.next("a name")
@@ -258,7 +259,7 @@ struct ScenarioParser {
 
     private mutating func openRepeat(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) {
         let text = "repeat " + words.rest.joined(separator: " ")
-        let count: Int = try words.number("how often")
+        let count: Int = try words.number("a repeat count")
         var every = Duration.zero
         if words.take("every") { every = try words.time() }
         try words.finish()

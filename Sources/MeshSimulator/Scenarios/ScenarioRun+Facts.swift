@@ -154,7 +154,8 @@ extension ScenarioRun {
 
     func seen(_ fact: Scenario.Fact, _ who: Scenario.Who, since: Instant) -> String {
         switch fact {
-        case .primaries: return "\(primaries(who).map(text).sorted()) are held for primary"
+        case .primaries:
+            return "the views considered primary are \(primaries(who).map(text).sorted())"
         case .answer(let label, _):
             let found = labels[label]?.map { text(answers[$0]) } ?? ["no command has this label"]
             return found.joined(separator: ", ")
@@ -162,7 +163,7 @@ extension ScenarioRun {
         }
         return nodes(who).map { index in
             let process = world.nodes[index].process
-            let what = process.map { seen(fact, index, $0, since: since) } ?? "runs no process"
+            let what = process.map { seen(fact, index, $0, since: since) } ?? "is not running"
             return "\(name(life(index))) \(what)"
         }.joined(separator: "; ")
     }
@@ -183,12 +184,12 @@ extension ScenarioRun {
             let since = if case .views(_, let other?) = fact { other } else { since }
             let list = views[index].filter { $0.time > since }.map { text($0.view) }
             return "installed \(list.count): \(list.joined(separator: ", "))"
-        case .role: return process.role.map { "is \($0)" } ?? "is in no room"
+        case .role: return process.role.map { "is \($0)" } ?? "is not in a room"
         case .value(let key, _): return "has \(value(key, of: process) ?? "nothing") in \(key)"
         case .sameHash:
             return "applied \(text(process.applied)), log \(process.appliedHash), "
                 + "state \(hexadecimal(SipHash.hash(process.stateBytes)))"
-        case .count(ScenarioCounters.discarded, _): return "gave up \(discarded[index])"
+        case .count(ScenarioCounters.discarded, _): return "discarded \(discarded[index])"
         case .count(let name, _):
             return "counts \(ScenarioCounters.value(name, of: process.statistics)) \(name)"
         case .relay(let target, _):
@@ -196,16 +197,16 @@ extension ScenarioRun {
                 "reaches \(target) \(helper(of: process, to: target).map { "via \($0)" } ?? "directly")"
         case .event:
             let list = told[index].filter { $0.time > since }.map(\.event)
-            return "was told [\(list.joined(separator: ", "))]"
+            return "reported the events [\(list.joined(separator: ", "))]"
         case .merge:
             let list = merges[index].filter { $0.time > since }.map { merge in
                 "winner \(text(merge.report.winner)) loser \(text(merge.report.loser)) "
                     + "fork \(fork(of: merge.report))"
             }
-            return "was told of \(list.count) merges: \(list.joined(separator: ", "))"
+            return "reported \(list.count) merge(s): \(list.joined(separator: ", "))"
         case .outcome(let position, _):
             let found = outcome(position, index).map { "\($0)" } ?? "nothing"
-            return "was told \(found) of \(position)"
+            return "reported \(found) for \(position)"
         default: return seen(fact, of: process)
         }
     }

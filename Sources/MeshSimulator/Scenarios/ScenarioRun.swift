@@ -92,7 +92,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
 
     /// Whether a fact about sessions holds of a process, and what is seen.
     func holds(_ fact: Scenario.Fact, of process: Process) -> Bool { false }
-    func seen(_ fact: Scenario.Fact, of process: Process) -> String { "there are no sessions" }
+    func seen(_ fact: Scenario.Fact, of process: Process) -> String { "has no sessions" }
 
     // MARK: - The run
 
@@ -170,7 +170,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
 
     private func move(to time: Instant) throws(ScenarioFailure) {
         guard time >= world.time else {
-            throw failure("it is \(Self.text(world.time)) already")
+            throw failure("that time has passed; the current time is \(Self.text(world.time))")
         }
         try advance(to: time)
         mark = time
@@ -186,7 +186,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
         _ pattern: Scenario.AnswerPattern?
     ) throws(ScenarioFailure) {
         guard world.nodes[index].process != nil else {
-            throw failure("\(scenario.nodes[index]) runs no process")
+            throw failure("\(scenario.nodes[index]) is not running")
         }
         lastRequest += 1
         let request = lastRequest

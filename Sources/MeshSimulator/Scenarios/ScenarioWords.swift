@@ -51,7 +51,7 @@ struct ScenarioWords {
     }
 
     /// Throws unless every word is taken.
-    func finish(_ what: String = "nothing more") throws(ScenarioSyntaxError) {
+    func finish(_ what: String = "the end of the line") throws(ScenarioSyntaxError) {
         guard rest.isEmpty else { throw expected(what) }
     }
 

@@ -82,7 +82,7 @@ extension RunScript {
                 } else if words.joined(separator: " ") == Self.head {
                     hasHead = true
                 } else {
-                    throw Trouble(reason: "a script begins with `\(Self.head)`")
+                    throw Trouble(reason: "a script must begin with `\(Self.head)`")
                 }
             } catch let trouble as Trouble {
                 throw ScriptSyntaxError(line: place + 1, reason: trouble.reason)
@@ -91,10 +91,13 @@ extension RunScript {
             }
         }
         guard hasHead, !clocks.isEmpty else {
-            throw ScriptSyntaxError(line: 1, reason: "a script has a head and names its nodes")
+            throw ScriptSyntaxError(
+                line: 1,
+                reason: "a script must have a header and declare its nodes"
+            )
         }
         guard namesItsNodes else {
-            throw ScriptSyntaxError(line: 1, reason: "a line is about a node that is not there")
+            throw ScriptSyntaxError(line: 1, reason: "the script refers to an undeclared node")
         }
     }
 
@@ -115,33 +118,40 @@ extension RunScript {
         case "seed": seed = try Self.value(rest, { UInt64($0) }, "a number")
         case "policy":
             guard let named = PartitionPolicy(rest) else {
-                throw Trouble(reason: "write `policy majority` or `policy majority survivor 5000`")
+                throw Trouble(
+                    reason: "expected `policy majority` or `policy majority survivor 5000`"
+                )
             }
             policy = named
-        case "planted": planted = try Self.value(rest, PlantedBug.init(rawValue:), "a bug")
+        case "planted":
+            planted = try Self.value(rest, PlantedBug.init(rawValue:), "the name of a planted bug")
         case "returns":
             returns = try Self.value(rest, { ["yes": true, "no": false][$0] }, "yes or no")
         case "healed": healed = try LinkConditions(parsing: rest.joined(separator: " "))
         case "faults":
             guard rest.count == 3, rest[1] == "to", let from = Self.time(rest[0]),
                 let to = Self.time(rest[2]), from <= to
-            else { throw Trouble(reason: "write `faults 3s to 15s`") }
+            else { throw Trouble(reason: "expected a range such as `faults 3s to 15s`") }
             safety = from...to
         case "node":
             guard rest.count == 5, Self.node(rest[0]) == clocks.count, rest[1] == "offset",
                 let offset = Self.time(rest[2]), rest[3] == "drift", rest[4].hasSuffix("ppm"),
                 let drift = Int64(rest[4].dropLast(3)), abs(drift) < 100_000, clocks.count < 64
-            else { throw Trouble(reason: "write `node n0 offset 1s drift 0ppm`, in order") }
+            else {
+                throw Trouble(
+                    reason: "expected `node n0 offset 1s drift 0ppm`, with nodes in order"
+                )
+            }
             clocks.append(VirtualClock(offset: offset - .zero, driftPartsPerMillion: drift))
         case "at":
             guard let word = rest.first, let time = Self.time(word), rest.count > 1 else {
-                throw Trouble(reason: "write `at 3s` and what happens then")
+                throw Trouble(reason: "expected a time and an action, such as `at 3s heal`")
             }
             guard time >= lines.last?.time ?? .zero else {
-                throw Trouble(reason: "`\(word)` is before the line above")
+                throw Trouble(reason: "`\(word)` is earlier than the previous line")
             }
             lines.append(try Self.line(at: time, Array(rest.dropFirst()), remark))
-        default: throw Trouble(reason: "unknown word `\(words[0])`")
+        default: throw Trouble(reason: "unknown keyword `\(words[0])`")
         }
     }
 
@@ -155,7 +165,7 @@ extension RunScript {
             return .fault(PlannedFault(time: time, action: action))
         }
         guard words.count == 3, words[1] == "work", let ordinal = UInt64(words[2]) else {
-            throw Trouble(reason: "write `n\(node) work` and a number")
+            throw Trouble(reason: "expected `n\(node) work NUMBER`")
         }
         return .work(time: time, node: node, ordinal: ordinal, remark: remark)
     }
@@ -274,9 +284,9 @@ extension FaultAction {
 
     private static func trouble(_ words: [String]) -> Trouble {
         Trouble(
-            reason: "`\(words.joined(separator: " "))`: write crash n0, restart n0, leave n0, "
-                + "pause n0 40ms, heal, partition n0,n1|n2 n0->n1, link n0->n1 or conditions "
-                + "with the words of --fault"
+            reason: "invalid action `\(words.joined(separator: " "))`; examples: crash n0, "
+                + "restart n0, leave n0, pause n0 40ms, heal, partition n0,n1|n2 n0->n1, link "
+                + "n0->n1 loss 5%, conditions loss 5%"
         )
     }
 
