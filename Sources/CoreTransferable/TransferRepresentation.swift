@@ -90,7 +90,7 @@ extension BasicRepresentation {
 extension TransferRepresentation where Body == Never {
     /// Nothing: the representation is made of no others.
     public var body: Never {
-        preconditionFailure("\(Self.self) is made of no other representations")
+        preconditionFailure("\(Self.self) is a primitive representation and has no body")
     }
 }
 

@@ -39,10 +39,10 @@ public enum TransferError: Error, Hashable, Sendable, CustomStringConvertible {
         switch self {
         case .noExport(let type?): "the value cannot be exported as \(type.identifier)"
         case .noExport(nil): "the value cannot be exported"
-        case .noImport(let type?): "the type cannot be made of \(type.identifier)"
-        case .noImport(nil): "the type cannot be made of this content"
-        case .notUTF8: "the bytes are no text in UTF-8"
-        case .notURL: "the text is no URL"
+        case .noImport(let type?): "the type cannot be imported from \(type.identifier)"
+        case .noImport(nil): "the type cannot be imported from this content"
+        case .notUTF8: "the data is not valid UTF-8"
+        case .notURL: "the text is not a valid URL"
         }
     }
 }

@@ -20,7 +20,7 @@ public struct UTType: Hashable, Codable, Sendable {
     ///
     /// - Precondition: `identifier` is a name as in ``init(_:)``.
     public init(exportedAs identifier: String, conformingTo parent: UTType? = nil) {
-        precondition(Self.isName(identifier), "'\(identifier)' is no name of a type")
+        precondition(Self.isName(identifier), "'\(identifier)' is not a valid type identifier")
         self.identifier = identifier.lowercased()
         declaredParent = parent?.identifier
     }
@@ -46,7 +46,7 @@ public struct UTType: Hashable, Codable, Sendable {
         guard let type = UTType(try container.decode(String.self)) else {
             throw DecodingError.dataCorruptedError(
                 in: container,
-                debugDescription: "no name of a type"
+                debugDescription: "invalid type identifier"
             )
         }
         self = type

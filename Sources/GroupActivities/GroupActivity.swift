@@ -125,11 +125,11 @@ extension ActivationError: LocalizedError {
     public var errorDescription: String? {
         switch self {
         case .notEligible(let diagnosis): "The activity cannot be shared: \(diagnosis)."
-        case .refused(let why): "The room does not start the activity: \(why)."
+        case .refused(let why): "The room refused to start the activity: \(why)."
         case .tooLarge(let field, let size, let limit):
-            "The activity's \(field) has \(size) bytes, the limit is \(limit)."
+            "The activity's \(field) is too large: \(size) bytes, the limit is \(limit)."
         case .encoding(let what, let path): "The activity cannot be encoded at '\(path)': \(what)."
-        case .timedOut: "The room did not answer in time; the activity may start all the same."
+        case .timedOut: "The room did not respond in time; the activity may still start."
         }
     }
 }

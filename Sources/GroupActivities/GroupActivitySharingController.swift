@@ -77,7 +77,7 @@ public final class GroupActivitySharingController {
             return try await conversation.run { try await activity.activate() }
                 ? .success : .cancelled
         } catch {
-            GroupActivityInvitation.say("the activity is not shared: \(error)")
+            GroupActivityInvitation.say("cannot share the activity: \(error)")
             return .cancelled
         }
     }
@@ -132,7 +132,7 @@ public final class GroupActivityInvitation: Sendable {
             let subject = Notice.Subject.invitation(number, activity: activityIdentifier)
             try await room.node.post(subject, title.cut(toBytes: Notice.textLimit))
         } catch {
-            Self.say("those in the room were not invited: \(error)")
+            Self.say("cannot invite the room's members: \(error)")
         }
     }
 
@@ -174,7 +174,8 @@ public final class GroupActivityInvitation: Sendable {
     fileprivate func presentOnStandardError() {
         Self.say(
             """
-            '\(SafeText.clean(title, toBytes: 256))' starts when somebody comes, within 10 minutes:
+            '\(SafeText.clean(title, toBytes: 256))' starts when someone joins. The invitation is \
+            valid for 10 minutes:
               huddle join \(code)
               \(link)
             """

@@ -26,7 +26,7 @@ public struct GroupSessionEvent: Sendable {
         /// Playback was paused.
         public static let pause = Action(words: "paused")
         /// Playback was moved to another place.
-        public static let seek = Action(words: "moved to another place")
+        public static let seek = Action(words: "changed the playback position")
 
         /// Playback went on with another item; `item` names it.
         public static func skip(item: String) -> Action {
@@ -34,7 +34,7 @@ public struct GroupSessionEvent: Sendable {
         }
 
         /// What is played next was changed.
-        public static let updatedQueue = Action(words: "changed what is played next")
+        public static let updatedQueue = Action(words: "updated the queue")
 
         /// What is played next was changed in this way.
         public static func updatedQueue(_ change: QueueChange) -> Action {
@@ -47,7 +47,7 @@ public struct GroupSessionEvent: Sendable {
 
             /// This is played next.
             public static func setUpNext(_ item: Item) -> QueueChange {
-                QueueChange(words: "put \(item.words) next")
+                QueueChange(words: "queued \(item.words) to play next")
             }
 
             /// This was put behind the others.

@@ -31,7 +31,7 @@ package enum Sodium {
 
     /// Fills `room` from the system's generator.
     static func fillRandom(_ room: inout MutableRawSpan) {
-        precondition(isReady, "libsodium initializes")
+        precondition(isReady, "libsodium failed to initialize")
         unsafe room.withUnsafeMutableBytes { buffer in
             if let start = buffer.baseAddress { unsafe randombytes_buf(start, buffer.count) }
         }
@@ -48,7 +48,7 @@ struct HashState: ~Copyable {
 
     /// A hash of `outputBytes` (16, 32 or 64); a key, if given, has 16 to 64 bytes.
     init(key: RawSpan = RawSpan(), outputBytes: Int) {
-        precondition(Sodium.isReady, "libsodium initializes")
+        precondition(Sodium.isReady, "libsodium failed to initialize")
         // `crypto_generichash` would take shorter keys; we do not (10-security §3).
         precondition(
             key.isEmpty || (16...64).contains(key.byteCount),
@@ -71,7 +71,7 @@ struct HashState: ~Copyable {
 
     /// A hash of 32 bytes for one purpose, named by at most 16 bytes that are padded with zeros.
     init(personal: [UInt8]) {
-        precondition(Sodium.isReady, "libsodium initializes")
+        precondition(Sodium.isReady, "libsodium failed to initialize")
         precondition(personal.count <= 16, "a personalisation has at most 16 bytes")
         let size = crypto_generichash_statebytes()
         let room = UnsafeMutableRawPointer.allocate(byteCount: size, alignment: 64)
@@ -177,7 +177,7 @@ extension Sodium {
     /// The Ed25519 key pair of `seed` (32 bytes): the 64 bytes libsodium signs with, and the public key.
     static func signingKey(seed: RawSpan) -> SigningKey {
         precondition(seed.byteCount == 32, "an Ed25519 seed has 32 bytes")
-        precondition(isReady, "libsodium initializes")
+        precondition(isReady, "libsodium failed to initialize")
         var secret = SecretBytes(count: 64)
         let publicKey = unsafe secret.withMutablePointer { secret, _ in
             unsafe plain(32) { room in
@@ -465,7 +465,7 @@ struct PacketCipher: ~Copyable {
     /// The cipher of `key` (32 bytes); the caller made sure the machine has AES if `suite` asks for it.
     init(_ suite: Suite, key: borrowing SecretBytes, slab: SecretSlab?) {
         precondition(key.count == 32, "a traffic key has 32 bytes")
-        precondition(Sodium.isReady, "libsodium initializes")
+        precondition(Sodium.isReady, "libsodium failed to initialize")
         self.suite = suite
         switch suite {
         case .chacha20Poly1305:

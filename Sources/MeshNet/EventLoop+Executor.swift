@@ -37,7 +37,7 @@ final class ActorExecutor: SerialExecutor {
     func isIsolatingCurrentContext() -> Bool? { core.isCurrent }
 
     func checkIsolated() {
-        precondition(core.isCurrent, "only the loop's thread is isolated to its actors")
+        precondition(core.isCurrent, "expected to be running on the event loop's thread")
     }
 }
 

@@ -98,7 +98,7 @@ final class LoopCore: LoopBackend {
             do {
                 count = try wait(timeout, into: &events)
             } catch {
-                preconditionFailure("the loop cannot wait: \(error)")
+                preconditionFailure("the event loop failed to wait for events: \(error)")
             }
             state.withLock { $0.isWaiting = false }
             // 2. Read the clock once.

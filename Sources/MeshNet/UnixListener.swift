@@ -17,12 +17,12 @@ extension UnixSocketError: CustomStringConvertible {
         switch self {
         case .inUse(let path, let process):
             process > 0
-                ? "process \(process) already listens at \(path)"
-                : "another process already listens at \(path)"
+                ? "process \(process) is already listening on \(path)"
+                : "another process is already listening on \(path)"
         case .directoryNotPrivate(let path):
-            "the directory \(path) must belong to you alone: chmod 700 '\(path)'"
+            "the directory \(path) must be owned by you and private; run: chmod 700 '\(path)'"
         case .notSocket(let path):
-            "\(path) is in the way and no socket: move it elsewhere"
+            "\(path) exists and is not a socket; move or remove it"
         case .system(let error, let path):
             "\(path): \(error)"
         }
@@ -65,7 +65,7 @@ package final class UnixListener {
         } catch let error as UnixSocketError {
             throw error
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 

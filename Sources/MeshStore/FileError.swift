@@ -18,7 +18,7 @@ package struct FileError: Error, Hashable, Sendable {
 
 extension FileError: CustomStringConvertible {
     /// What, where and what the system says, as in `cannot open '/x': Permission denied`.
-    package var description: String { "\(call) of '\(path)': \(errorText(code))" }
+    package var description: String { "\(call) failed for '\(path)': \(errorText(code))" }
 }
 
 extension FileError {

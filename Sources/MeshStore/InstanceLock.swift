@@ -36,7 +36,7 @@ package final class InstanceLock: Sendable {
         } catch let error as FileError {
             throw .system(error)
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 
@@ -62,10 +62,10 @@ extension InstanceLockError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .held(let process, _) where process > 0:
-            "process \(process) already runs a node with this identity: stop it ('huddle down'), "
-                + "or give this one a HOME of its own"
+            "process \(process) is already running a node with this identity; stop it with "
+                + "'huddle down', or use a different HOME for this node"
         case .held(_, let path):
-            "another process already runs a node with this identity (it holds '\(path)')"
+            "another process is already running a node with this identity (lock file: '\(path)')"
         case .system(let error):
             "the identity cannot be locked: \(error)"
         }

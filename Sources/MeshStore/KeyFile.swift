@@ -64,7 +64,7 @@ package enum KeyFile {
         } catch let error as FileError {
             throw error.code == FileError.Code.exists ? .exists(path: path) : .system(error)
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 
@@ -106,7 +106,7 @@ package enum KeyFile {
             default: throw .system(error)
             }
         } catch {
-            preconditionFailure("no other error is thrown: \(error)")
+            preconditionFailure("unexpected error: \(error)")
         }
     }
 
@@ -148,25 +148,27 @@ extension KeyFileError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .missing(let path):
-            "there is no key file at '\(path)': 'huddle keys new' makes one"
+            "no key file at '\(path)'; create one with 'huddle keys new'"
         case .exists(let path):
-            "a key file is at '\(path)' already and is never written over: move it away first"
+            "the key file '\(path)' already exists; move it elsewhere to create a new identity"
         case .notRegular(let path):
-            "the key file '\(path)' is a link or no regular file: put the file itself there"
+            "the key file '\(path)' is a symbolic link or special file; replace it with a "
+                + "regular file"
         case .foreignOwner(let path, let owner):
-            "'\(path)' belongs to user \(owner), not to you: use your own copy, or chown it"
+            "'\(path)' is owned by user \(owner); use your own copy, or change its owner "
+                + "with chown"
         case .permissions(let path, let mode):
-            "others may read or write the key file (mode \(octal(mode))): chmod 600 '\(path)'; "
-                + "if they may have read it, make a new identity"
+            "the key file is accessible to other users (mode \(octal(mode))); run: chmod "
+                + "600 '\(path)'; if it may have been read, create a new identity"
         case .directoryPermissions(let path, let mode):
-            "others may reach into the key file's directory (mode \(octal(mode))): "
-                + "chmod 700 '\(path)'"
+            "the key file's directory is accessible to other users (mode \(octal(mode))); "
+                + "run: chmod 700 '\(path)'"
         case .size(let path, let bytes):
-            "the key file '\(path)' has \(bytes) bytes instead of 64: restore it from a copy, "
-                + "or move it away to start with a new identity"
+            "the key file '\(path)' has \(bytes) bytes instead of 64; restore it from a "
+                + "backup, or move it elsewhere to start with a new identity"
         case .damaged(let path):
-            "the key file '\(path)' is damaged or of another version: restore it from a copy, "
-                + "or move it away to start with a new identity"
+            "the key file '\(path)' is damaged or has an unsupported version; restore it "
+                + "from a backup, or move it elsewhere to start with a new identity"
         case .system(let error):
             "the key file cannot be used: \(error)"
         }

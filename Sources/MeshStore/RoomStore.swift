@@ -118,7 +118,7 @@ package enum RoomStoreError: Error, Hashable, Sendable {
         switch error {
         case let error as RoomStoreError: self = error
         case let error as FileError: self = .system(error)
-        default: preconditionFailure("no other error is thrown: \(error)")
+        default: preconditionFailure("unexpected error: \(error)")
         }
     }
 }
@@ -127,11 +127,12 @@ extension RoomStoreError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .notPrivate(let path):
-            "others may reach '\(path)', which holds room secrets: chmod -R go= '\(path)'"
+            "'\(path)' holds room secrets and is accessible to other users; run: chmod -R "
+                + "go= '\(path)'"
         case .damaged(let path, _):
             "'\(path)' is damaged: remove it and join the room again"
         case .system(let error):
-            "a room cannot be kept: \(error)"
+            "cannot access the saved room: \(error)"
         }
     }
 }

@@ -15,7 +15,8 @@ package struct CodingProblem: Error, Hashable, Sendable {
         case DecodingError.valueNotFound(_, let context): self.init(context)
         case DecodingError.keyNotFound(_, let context): self.init(context)
         case DecodingError.dataCorrupted(let context): self.init(context)
-        default: self.init(reason: "\(type(of: error)) was thrown by the type itself", at: [])
+        default:
+            self.init(reason: "the type's Codable implementation threw \(type(of: error))", at: [])
         }
     }
 

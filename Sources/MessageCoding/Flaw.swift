@@ -4,17 +4,17 @@
 struct Flaw: Error {
     /// What is wrong.
     enum Kind: String {
-        case truncated = "the message ends inside an item"
-        case trailing = "bytes follow the message"
-        case indefinite = "an indefinite length or a reserved head"
+        case truncated = "the message is truncated"
+        case trailing = "trailing bytes after the message"
+        case indefinite = "an indefinite length or a reserved initial byte"
         case notShortest = "a number that is not in its shortest form"
-        case simple = "a simple value or a float outside the subset"
-        case tag = "a tag that is unknown or stands before another item than it should"
-        case count = "a count greater than the bytes left"
-        case depth = "containers in each other more than 256 deep"
-        case key = "a key that is not text"
-        case text = "a text that is not UTF-8"
-        case doubledKey = "two equal keys in one map"
+        case simple = "an unsupported simple value or float"
+        case tag = "an unknown tag, or a tag on the wrong type of item"
+        case count = "a count that exceeds the remaining bytes"
+        case depth = "containers nested more than 256 levels deep"
+        case key = "a key that is not a string"
+        case text = "a string that is not valid UTF-8"
+        case doubledKey = "a duplicate key in a map"
     }
 
     var kind: Kind

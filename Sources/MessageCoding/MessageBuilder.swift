@@ -271,9 +271,9 @@ struct MessageBuilder {
 /// What an `encode(to:)` did that no message can show.
 enum Misuse: String {
     case outOfTurn =
-        "a container was written after its value had ended, or while another was open in it"
-    case twoValues = "two values were encoded in one place"
-    case tooDeep = "containers stand in each other more than 256 deep"
+        "a container was written to after it was closed, or while a nested container was open"
+    case twoValues = "two values were encoded at the same coding path"
+    case tooDeep = "containers are nested more than 256 levels deep"
 
     func error(at path: [any CodingKey]) -> EncodingError {
         .invalidValue(rawValue, .init(codingPath: path, debugDescription: rawValue))

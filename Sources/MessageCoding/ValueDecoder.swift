@@ -38,7 +38,7 @@ extension ValueDecoder: SingleValueDecodingContainer {
         let item = message.head(at: offset).name
         let context = DecodingError.Context(
             codingPath: codingPath,
-            debugDescription: "\(item) is no \(type) that is exact"
+            debugDescription: "\(item) cannot be represented exactly as \(type)"
         )
         return type.isNumber && message.head(at: offset).isNumber
             ? .dataCorrupted(context) : .typeMismatch(type, context)
@@ -48,7 +48,7 @@ extension ValueDecoder: SingleValueDecodingContainer {
     func mismatch(_ wanted: String, _ type: Any.Type) -> DecodingError {
         let context = DecodingError.Context(
             codingPath: codingPath,
-            debugDescription: "\(message.head(at: offset).name) where \(wanted) is expected"
+            debugDescription: "expected \(wanted), found \(message.head(at: offset).name)"
         )
         return decodeNil() ? .valueNotFound(type, context) : .typeMismatch(type, context)
     }
@@ -68,7 +68,7 @@ extension Head {
         switch major {
         case Major.unsigned, Major.negative: "an integer"
         case Major.bytes: "a byte string"
-        case Major.text: "a text"
+        case Major.text: "a string"
         case Major.array: "an array"
         case Major.map: "a map"
         case Major.tag: argument == Tag.url ? "a URL" : "a UUID"

@@ -57,10 +57,10 @@ struct NoticeTests {
     static let rows = [
         Row(action: .play, words: "started playing"),
         Row(action: .pause, words: "paused"),
-        Row(action: .seek, words: "moved to another place"),
+        Row(action: .seek, words: "changed the playback position"),
         Row(action: .skip(item: "Intermezzo"), words: "skipped to Intermezzo"),
-        Row(action: .updatedQueue, words: "changed what is played next"),
-        Row(action: .updatedQueue(.setUpNext(.song("Aria"))), words: "put 'Aria' next"),
+        Row(action: .updatedQueue, words: "updated the queue"),
+        Row(action: .updatedQueue(.setUpNext(.song("Aria"))), words: "queued 'Aria' to play next"),
         Row(
             action: .updatedQueue(.added(.container("Arias"))),
             words: "added the collection 'Arias'"

@@ -88,25 +88,25 @@ struct KeyFileTests {
                 symlink(path + ".real", path)
             },
             error: { path, _ in .notRegular(path: path) },
-            repair: "put the file itself there"
+            repair: "replace it with a regular file"
         ),
         Row(
             testDescription: "a dangling symbolic link",
             prepare: { path, _ in symlink("/nowhere/at/all", path) },
             error: { path, _ in .notRegular(path: path) },
-            repair: "put the file itself there"
+            repair: "replace it with a regular file"
         ),
         Row(
             testDescription: "a directory in its place",
             prepare: { path, _ in mkdir(path, 0o700) },
             error: { path, _ in .notRegular(path: path) },
-            repair: "put the file itself there"
+            repair: "replace it with a regular file"
         ),
         Row(
             testDescription: "a pipe in its place, which must not block",
             prepare: { path, _ in mkfifo(path, 0o600) },
             error: { path, _ in .notRegular(path: path) },
-            repair: "put the file itself there"
+            repair: "replace it with a regular file"
         ),
         Row(
             testDescription: "a directory of mode 0777",
@@ -121,19 +121,19 @@ struct KeyFileTests {
             testDescription: "empty",
             prepare: { path, _ in writeFile(path, []) },
             error: { path, _ in .size(path: path, bytes: 0) },
-            repair: "restore it from a copy"
+            repair: "restore it from a backup"
         ),
         Row(
             testDescription: "63 bytes",
             prepare: { path, _ in writeFile(path, golden.dropLast()) },
             error: { path, _ in .size(path: path, bytes: 63) },
-            repair: "restore it from a copy"
+            repair: "restore it from a backup"
         ),
         Row(
             testDescription: "65 bytes",
             prepare: { path, _ in writeFile(path, golden + [0]) },
             error: { path, _ in .size(path: path, bytes: 65) },
-            repair: "restore it from a copy"
+            repair: "restore it from a backup"
         ),
     ]
 

@@ -243,13 +243,13 @@ import Testing
             Stroke.self,
             try encoded(wrong),
             path: "points[0].x",
-            reason: "a text is no Double"
+            reason: "a string cannot be represented exactly as Double"
         )
         let short = Wrong(points: [[:]])
         expectRefusal(Stroke.self, try encoded(short), path: "points[0]", reason: "'x'")
-        expectRefusal(Point.self, try encoded([1]), reason: "an array where a map is expected")
+        expectRefusal(Point.self, try encoded([1]), reason: "expected a map, found an array")
         expectRefusal([Int].self, [0x83, 1, 2, 0xf6], path: "[2]", reason: "null")
         let cut = Array(try encoded(wrong).dropLast())
-        expectRefusal(Stroke.self, cut, path: "points[0].x", reason: "bytes left")
+        expectRefusal(Stroke.self, cut, path: "points[0].x", reason: "remaining bytes")
     }
 }

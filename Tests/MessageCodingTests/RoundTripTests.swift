@@ -82,7 +82,11 @@ import Testing
         expectRefusal(Float.self, try encoded(0.1), reason: "exact")
         expectRefusal(Double.self, try encoded(1 << 53 + 1), reason: "exact")
         expectRefusal(Int.self, [UInt8](hex: "3bffffffffffffffff"), reason: "exact")
-        expectRefusal(Bool.self, try encoded(1), reason: "an integer is no Bool")
+        expectRefusal(
+            Bool.self,
+            try encoded(1),
+            reason: "an integer cannot be represented exactly as Bool"
+        )
     }
 
     struct Old: Codable { var name: String }

@@ -22,7 +22,7 @@ import Testing
                 Anything.self,
                 map(last),
                 path: "a long key \(last)",
-                reason: "equal keys"
+                reason: "duplicate key"
             )
         }
     }
@@ -58,7 +58,7 @@ import Testing
                 try decoded(Anything.self, Array(bytes[..<count]))
             }
         }
-        expectRefusal(Anything.self, bytes + [0], reason: "follow")
+        expectRefusal(Anything.self, bytes + [0], reason: "trailing bytes")
     }
 
     /// A message and the steps that reading it may take for each byte.

@@ -73,7 +73,7 @@ public final class AVDelegatingPlaybackCoordinator: AVPlaybackCoordinator, @unch
             let isImmediate = options.contains(.playImmediately)
             link.tell { $0.ask(.play(rate: rate, firstFrame: 0, isImmediate: isImmediate)) }
         } else {
-            complain("nothing plays at the rate \(rate)")
+            complain("unsupported playback rate: \(rate)")
         }
     }
 
@@ -83,7 +83,7 @@ public final class AVDelegatingPlaybackCoordinator: AVPlaybackCoordinator, @unch
         options: AVDelegatingPlaybackCoordinatorSeekOptions = []
     ) {
         guard let itemTime = time.itemTime else {
-            complain("nothing can be played from a time that is \(time)")
+            complain("cannot seek to this time: \(time)")
             return
         }
         let isImmediate = options.contains(.resumeImmediately)
@@ -106,7 +106,9 @@ public final class AVDelegatingPlaybackCoordinator: AVPlaybackCoordinator, @unch
     ) {
         let item = itemIdentifier.flatMap { ItemID($0) }
         if item == nil, let itemIdentifier {
-            complain("an item's identifier has 1 to 1024 bytes, not \(itemIdentifier.utf8.count)")
+            complain(
+                "an item identifier must be 1 to 1024 bytes long, not \(itemIdentifier.utf8.count)"
+            )
         }
         let standing = Coordinator.Standing(
             itemTime: snapshotTimebase?.time.itemTime ?? 0,
@@ -223,7 +225,9 @@ public final class AVDelegatingPlaybackCoordinator: AVPlaybackCoordinator, @unch
     /// Nobody keeps the player: the others must not wait for it.
     private func loseDelegate() {
         guard delegate.isNewlyLost else { return }
-        complain("a playback coordinator has lost its delegate, which it does not keep: keep it")
+        complain(
+            "the playback coordinator's delegate was deallocated; keep a strong reference to it"
+        )
         link.tell { $0.begin(.coordinatedPlaybackNotPossible).actions }
     }
 }

@@ -161,7 +161,10 @@ private enum Spelling {
     /// Calls the spelling with a completion handler for somebody who waits.
     static func callback(_ command: Command, _ body: (@escaping () -> Void) -> Void) async {
         guard handedOn != ObjectIdentifier(command) else {
-            complain("a playback control delegate ignores \(type(of: command)): implement it")
+            complain(
+                "the playback control delegate does not handle \(type(of: command)); "
+                    + "implement the method for this command"
+            )
             return
         }
         await withCheckedContinuation { continuation in

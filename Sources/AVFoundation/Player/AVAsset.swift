@@ -29,7 +29,7 @@ extension AssetByAddress where Self: AVAsset {
     /// What a file holds, or what stands at an address with `http` or `https`: an ``AVURLAsset``.
     public init(url: URL) {
         guard let asset = AVURLAsset(url: url, options: nil) as? Self else {
-            preconditionFailure("\(Self.self) makes its own assets")
+            preconditionFailure("init(url:) is not supported for the subclass \(Self.self)")
         }
         self = asset
     }

@@ -81,7 +81,7 @@ extension PlayerCore {
         }
         if let given, !given.isEmpty {
             if let name = ItemID(given) { return (name, ItemCard()) }
-            complain("an item's identifier has 1 to 1024 bytes, not \(given.utf8.count)")
+            complain("an item identifier must be 1 to 1024 bytes long, not \(given.utf8.count)")
         }
         if url.isFileURL, let port = state.withLock(\.port) {
             // What cannot be read cannot be played, which the player says.
@@ -144,7 +144,9 @@ extension ItemID {
     /// The item that is called so, or by as much of it as a name may have.
     fileprivate init(prefix name: String) {
         let bytes = Array((name.isEmpty ? "unnamed" : name).utf8.prefix(Self.byteLimit))
-        guard let item = ItemID(bytes) else { preconditionFailure("'\(name)' has no name") }
+        guard let item = ItemID(bytes) else {
+            preconditionFailure("'\(name)' is not a valid item identifier")
+        }
         self = item
     }
 }

@@ -28,7 +28,7 @@ extension PlayerCore {
             if case .failed(let error) = real.stage, self.error != error { complain("\(error)") }
             refresh(real)
         case .refused(let error):
-            complain("the room does not take it: \(error)")
+            complain("the room rejected the playback command: \(error)")
             state.withLock { $0.claim = nil }
             refresh()
         case .key(let key): obey(key)

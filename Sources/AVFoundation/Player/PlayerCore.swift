@@ -128,7 +128,7 @@ final class PlayerCore: Sendable {
     func setRate(_ rate: Float, isImmediate: Bool = false, snaps: Bool = false) {
         let millionths = Timeline.rate(rate)
         guard rate == 0 || millionths != nil else {
-            complain("nothing plays at the rate \(rate)")
+            complain("unsupported playback rate: \(rate)")
             return
         }
         let target = link.coordinator.target

@@ -9,7 +9,7 @@ extension TimeBoxing where Self: NSValue {
     /// A time for lists that hold objects.
     public init(time: CMTime) {
         guard let value = TimeValue(time) as? Self else {
-            preconditionFailure("\(Self.self) holds no times")
+            preconditionFailure("\(Self.self) cannot store a CMTime")
         }
         self = value
     }

@@ -38,7 +38,7 @@ public struct CampaignRules: Hashable, Sendable {
             .rejected(url: SafeText.clean(text, toBytes: 256), reason: reason)
         }
         guard text.utf8.count <= Self.addressLimit else {
-            throw reject("it has more than \(Self.addressLimit) bytes")
+            throw reject("it is longer than \(Self.addressLimit) bytes")
         }
         let parts = try Parts(text, reject)
         guard schemes.contains(parts.scheme) else {
@@ -49,7 +49,7 @@ public struct CampaignRules: Hashable, Sendable {
         guard let url = URL(string: text), let read = URLComponents(string: text),
             url.scheme?.lowercased() == parts.scheme, read.user == nil, read.password == nil,
             (read.encodedHost ?? "").lowercased() == parts.host
-        else { throw reject("it cannot be read") }
+        else { throw reject("it is not a valid URL") }
         return url
     }
 
@@ -58,32 +58,32 @@ public struct CampaignRules: Hashable, Sendable {
         _ reject: (String) -> CampaignError
     ) throws(CampaignError) {
         if let hosts, !hosts.contains(host) {
-            throw reject("its host is not one of the campaign's")
+            throw reject("its host is not on the list of allowed hosts")
         }
         if host.hasPrefix("[") {
             guard let address = SocketAddress("\(host):1") else {
-                throw reject("its host is no address")
+                throw reject("its host is not a valid IP address")
             }
             if !allowLocal, !address.isPublic {
-                throw reject("its host is an address of a local network")
+                throw reject("its host is a non-public IP address")
             }
             return
         }
         guard CampaignHost.isName(host) else {
             throw reject(
-                "its host has letters that no host has; other alphabets are written as xn--"
+                "its host name is invalid; write international names in Punycode (xn--)"
             )
         }
         // As browsers do: a host whose last part is a number is an address in one of several notations.
         if CampaignHost.endsInNumber(host) {
             guard let address = SocketAddress("\(host):1"), CampaignHost.isDotted(host) else {
-                throw reject("its host is an address in disguise")
+                throw reject("its host is an obfuscated IP address")
             }
             if !allowLocal, !address.isPublic {
-                throw reject("its host is an address of a local network")
+                throw reject("its host is a non-public IP address")
             }
         } else if !allowLocal, CampaignHost.isLocalName(host) {
-            throw reject("its host is a name of a local network")
+            throw reject("its host is a local network name")
         }
     }
 
@@ -112,7 +112,7 @@ extension CampaignError: LocalizedError {
         switch self {
         case .missing(let key): "The campaign has no '\(key)'."
         case .rejected(let url, let reason):
-            "The campaign's address '\(url)' is not taken: \(reason)."
+            "The campaign's URL '\(url)' was rejected: \(reason)."
         }
     }
 }
@@ -127,24 +127,26 @@ private struct Parts {
         let isPlain = text.utf8.allSatisfy {
             $0 > 0x20 && $0 < 0x7f && !"\\\"<>^`{|}".utf8.contains($0)
         }
-        guard isPlain else { throw reject("it has letters that no address has") }
+        guard isPlain else { throw reject("it contains invalid characters") }
         guard let colon = text.firstIndex(of: ":") else { throw reject("it has no scheme") }
         scheme = text[..<colon].lowercased()
         let rest = text[text.index(after: colon)...]
-        guard rest.hasPrefix("//") else { throw reject("it names no host") }
+        guard rest.hasPrefix("//") else { throw reject("it has no host") }
         let authority = rest.dropFirst(2).prefix { !"/?#".contains($0) }
-        guard !authority.contains("@") else { throw reject("it has a user's name in it") }
-        guard !authority.contains("%") else { throw reject("its host is in disguise") }
+        guard !authority.contains("@") else { throw reject("it contains a user name") }
+        guard !authority.contains("%") else {
+            throw reject("its host is obfuscated by percent-encoding")
+        }
         var name = authority[...]
         let end = name.lastIndex(of: "]") ?? name.startIndex
         if let port = name[end...].firstIndex(of: ":") {
             let digits = name[name.index(after: port)...]
             guard digits.allSatisfy(\.isNumber), UInt16(digits) != nil else {
-                throw reject("its port is no number")
+                throw reject("its port is invalid")
             }
             name = name[..<port]
         }
-        guard !name.isEmpty else { throw reject("it names no host") }
+        guard !name.isEmpty else { throw reject("it has no host") }
         host = name.lowercased()
     }
 }

@@ -55,7 +55,7 @@ extension Connection {
             } catch let error as ProtocolViolation {
                 throw error
             } catch {
-                preconditionFailure("no other error is thrown: \(error)")
+                preconditionFailure("unexpected error: \(error)")
             }
             guard life == .open else { return }
         }
