@@ -1,93 +1,118 @@
 import Foundation
 import GroupActivities
+import Huddle
 import HuddleTesting
 import Testing
 
-// The programs of the article 'From SharePlay to Huddle', compiled and run; the test below holds the two
-// texts together.
+// The manual's sample programs. Those of 'Getting started' open sockets, so they are only compiled.
 
-struct Sketch: GroupActivity {
-    let title: String
+struct PubQuiz: GroupActivity {
+    let topic: String
 
     var metadata: GroupActivityMetadata {
-        var metadata = GroupActivityMetadata()
-        metadata.title = title
-        metadata.type = .createTogether
-        return metadata
+        var details = GroupActivityMetadata()
+        details.title = "Quiz: \(topic)"
+        return details
     }
 }
 
 private enum Sample {
-    struct Stroke: Codable {
-        var points: [Double]
+    struct Buzz: Codable {
+        var question: Int
     }
 
     @MainActor
-    final class SketchManager {
-        private var messenger: GroupSessionMessenger?
-        private var subscriptions = Set<AnyCancellable>()
-        private(set) var present = 0
+    final class Buzzer {
+        private(set) var teams = 0
+        private var updates: AnyCancellable?
+        private var line: GroupSessionMessenger?
 
-        func observe() async {
-            for await session in Sketch.sessions() {
-                messenger = GroupSessionMessenger(session: session)
-                session.$activeParticipants
-                    .sink { [weak self] in self?.present = $0.count }
-                    .store(in: &subscriptions)
-                session.join()
+        func enterQuizzes() async {
+            for await quiz in PubQuiz.sessions() {
+                line = GroupSessionMessenger(session: quiz)
+                updates = quiz.$activeParticipants.sink { [weak self] in self?.teams = $0.count }
+                quiz.join()
             }
         }
 
-        func draw(_ stroke: Stroke) async throws {
-            try await messenger?.send(stroke)
+        func press(question: Int) async throws {
+            try await line?.send(Buzz(question: question))
         }
     }
 
     @MainActor
-    static func everybodyDraws() async throws -> [Int] {
+    static func teamsAfterAnOutage() async throws -> [Int] {
         let simulation = Simulation(seed: 7)
         let a = try await simulation.participant("A")
         let b = try await simulation.participant("B")
-        let managers = [SketchManager(), SketchManager()]
-        try await a.run { Task { await managers[0].observe() } }
-        try await b.run { Task { await managers[1].observe() } }
+        let buzzers = [Buzzer(), Buzzer()]
+        try await a.run { Task { await buzzers[0].enterQuizzes() } }
+        try await b.run { Task { await buzzers[1].enterQuizzes() } }
 
-        try await a.run { _ = try await Sketch(title: "den").activate() }
-        try await simulation.settle(within: .seconds(2))  // of virtual time
+        try await a.run { _ = try await PubQuiz(topic: "rivers").activate() }
+        try await simulation.settle(within: .seconds(2))
 
         simulation.network.set(loss: 0.05, delay: .milliseconds(30))
         simulation.network.partition([b])
         await simulation.advance(by: .seconds(10))
         simulation.network.heal()
-        try await a.run { try await managers[0].draw(Stroke(points: [1, 2])) }
+        try await a.run { try await buzzers[0].press(question: 1) }
         try await simulation.settle(within: .seconds(10))
-        return managers.map(\.present)  // [2, 2]
+        return buzzers.map(\.teams)  // [2, 2]
+    }
+
+    static func collectOrders(in folder: String) async throws {
+        let places = Places(below: folder)
+        let node = try await Node.start(NodeConfiguration(name: "kitchen", places: places))
+        let room = try await node.createRoom(named: "cafe")
+        let session = try await room.standingSession("orders")
+        try await session.values.set("special", to: Array("soup".utf8), if: .absent)
+
+        let orders = await session.messages()
+        let invite = try await room.invite()
+        print("Invitation code: \(invite.code)")
+        for await order in orders {
+            print(String(decoding: order.payload, as: UTF8.self))
+        }
+        await node.stop()
+    }
+
+    static func placeOrder(code: String, in folder: String) async throws {
+        let places = Places(below: folder)
+        let node = try await Node.start(NodeConfiguration(name: "table 4", places: places))
+        let room = try await node.join(Invitation(code))
+        let session = try await room.standingSession("orders")
+
+        if let dish = try await session.values.current("special") {
+            try await session.send(dish.bytes, confirm: .processed, deadline: .seconds(5))
+        }
+        await node.stop()
     }
 }
 
-@Suite("From SharePlay to Huddle")
+@Suite("Samples in the manual")
 struct ArticleTests {
     private static let root = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
-    @Test("its test runs as it stands")
+    @Test("the simulation sample returns the documented result")
     func runs() async throws {
-        #expect(try await Sample.everybodyDraws() == [2, 2])
+        #expect(try await Sample.teamsAfterAnOutage() == [2, 2])
     }
 
-    @Test("its programs are those that were compiled")
-    func isCompiled() throws {
-        let path = "Sources/Huddle/Huddle.docc/FromSharePlayToHuddle.md"
+    @Test(
+        "every line of a sample is compiled in this file",
+        arguments: [("FromSharePlayToHuddle", 1), ("Simulation", 1), ("GettingStarted", 2)]
+    )
+    func isCompiled(page: String, sampleCount: Int) throws {
+        let path = "Sources/Huddle/Huddle.docc/\(page).md"
         let article = try String(contentsOf: Self.root.appending(path: path), encoding: .utf8)
         let source = try String(contentsOf: URL(filePath: #filePath), encoding: .utf8)
         let blocks = article.components(separatedBy: "```swift\n").dropFirst()
             .compactMap { $0.components(separatedBy: "```").first }
-            .filter { $0.hasPrefix("import GroupActivities\n") }
-        #expect(blocks.count == 2)
-        for line in blocks.flatMap({ $0.split(separator: "\n") }) where !line.hasPrefix("import") {
-            let words = line.trimmingCharacters(in: .whitespaces)
-                .replacing("func everybodyDraws", with: "static func everybodyDraws")
-            #expect(source.contains(words), "\(line)")
+        #expect(blocks.count == sampleCount)
+        for line in blocks.flatMap({ $0.split(separator: "\n") }) {
+            #expect(source.contains(line.trimmingCharacters(in: .whitespaces)), "\(line)")
         }
     }
 }
