@@ -49,18 +49,12 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], files: [String] 
     )
 }
 
-/// A program made of a document's code: without our settings, in the language mode of its time.
-func sample(
-    _ name: String,
-    at path: String? = nil,
-    exclude: [String] = [],
-    _ settings: [SwiftSetting] = []
-) -> Target {
+/// The sample SharePlay programs in one language mode, built without this package's settings.
+func samples(_ mode: String, _ settings: [SwiftSetting] = []) -> Target {
     .executableTarget(
-        name: String(name.split(separator: "/").last ?? ""),
-        dependencies: ["AVFoundation", "GroupActivities", "HuddleMedia", "SampleDriver"],
-        path: path ?? "Tests/SeedSamples/\(name)",
-        exclude: exclude,
+        name: "Samples\(mode)",
+        dependencies: ["AVFoundation", "GroupActivities", "HuddleMedia"],
+        path: "Tests/Samples/\(mode)",
         swiftSettings: settings
     )
 }
@@ -231,33 +225,14 @@ let package = Package(
             dependencies: ["GroupActivities", "Huddle"],
             path: "Tests/SharePlayStranger"
         ),
-        // Code of tutorials of Apple's API as it stands, and what it takes for granted in second files.
-        .target(
-            name: "SampleDriver",
-            dependencies: ["GroupActivities"],
-            path: "Tests/SeedSamples/SampleDriver",
-            swiftSettings: [.swiftLanguageMode(.v5)]
-        ),
-        sample("Seed000", [.swiftLanguageMode(.v5)]),
-        sample(
-            "SeedSamples",
-            at: "Tests/SeedSamples",
-            exclude: ["SampleDriver", "Seed000", "Seed002", "Seed003", "Seed004", "Modes"]
-        ),
-        sample("Seed002"),
-        sample("Seed003", [.swiftLanguageMode(.v5)]),
-        sample("Seed004"),
-        // The same files in the other language modes that people's projects have.
-        sample("Modes/Seed001Swift5", [.swiftLanguageMode(.v5)]),
-        sample("Modes/Seed001MainActor", [.defaultIsolation(MainActor.self)]),
-        sample("Modes/Seed002Swift5", [.swiftLanguageMode(.v5)]),
-        sample("Modes/Seed003MainActor", [.defaultIsolation(MainActor.self)]),
-        sample("Modes/Seed004Swift5", [.swiftLanguageMode(.v5)]),
+        samples("Swift5", [.swiftLanguageMode(.v5)]),
+        samples("Swift6"),
+        samples("MainActor", [.defaultIsolation(MainActor.self)]),
         tests(
             "GroupActivitiesTests",
             [
-                "SharePlayPeer", "SharePlayStranger", "HuddleCommand", "SeedSamples", "Seed000",
-                "Seed002", "Seed003", "Seed004", "SharedCanvas", "TurnGame", "HuddleMedia",
+                "SharePlayPeer", "SharePlayStranger", "HuddleCommand", "SamplesSwift5",
+                "SamplesSwift6", "SamplesMainActor", "SharedCanvas", "TurnGame", "HuddleMedia",
                 "Huddle",
             ]
         ),

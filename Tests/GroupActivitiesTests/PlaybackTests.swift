@@ -4,143 +4,98 @@ import HuddleMedia
 import TestSupport
 import Testing
 
-/// Playback of the documents' programs with real players, as each stands (`50-journal-and-playback.md` B8, P16).
+/// Coordinated playback between sample programs, each with a real mpv.
 @Suite(.enabled(if: TestFilm.isPossible, "skipped: mpv or ffmpeg is missing"), .serialized)
 struct PlaybackTests {
-    /// Programs whose mpv says to the test too what it does.
-    private struct Cinema {
-        let folder: String
-        let programs: [Peer]
-
-        /// The ids of the players that were started, each the name of its socket.
-        var players: [Int32] {
-            let names = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
-            return names.compactMap { Int32($0) }.sorted()
-        }
-
-        func awaitPlayers(_ count: Int) async throws {
-            for _ in 0..<500 {
-                if players.count == count { break }
-                try await Task.sleep(for: .milliseconds(20))
-            }
-            try #require(players.count == count)
-        }
-
-        func meter() throws -> PlayerMeter {
-            try PlayerMeter(paths: players.map { "\(folder)/\($0)" })
-        }
-
-        /// Waits until the players are so close; answers how far they are apart.
-        func skew(below most: Duration) throws -> Duration? {
-            let meter = try meter()
-            var skew: Duration?
-            for _ in 0..<20 {
-                skew = try meter.skew() ?? skew
-                if let skew, skew < most { return skew }
-            }
-            return skew
-        }
-    }
-
-    private func withCinema(
-        _ program: String,
-        _ arguments: [String] = [],
-        _ body: (Cinema) async throws -> Void
-    ) async throws {
-        try await withUser { environment in
-            var template = Array("/tmp/huddle-cinema-XXXXXX".utf8CString)
-            _ = try #require(mkdtemp(&template))
-            let folder = String(
-                decoding: template.dropLast().map(UInt8.init(bitPattern:)),
-                as: UTF8.self
-            )
-            defer { try? FileManager.default.removeItem(atPath: folder) }
-            let bin = "\(folder)/bin"
-            try FileManager.default.createDirectory(
-                atPath: bin,
-                withIntermediateDirectories: false
-            )
-            let mpv = try #require(TestFilm.find("mpv"))
-            let script = "#!/bin/sh\nexec '\(mpv)' --input-ipc-server='\(folder)'/$$ \"$@\"\n"
-            try script.write(toFile: "\(bin)/mpv", atomically: false, encoding: .utf8)
-            try FileManager.default.setAttributes(
-                [.posixPermissions: 0o700],
-                ofItemAtPath: "\(bin)/mpv"
-            )
-            let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin"
-            let environment = environment.merging(
-                ["PATH": "\(bin):\(path)", "HUDDLE_PLAYER": "headless"]
-            ) { $1 }
-            let programs = try ["ada", "bob"].map {
-                try Peer($0, program, arguments, environment: environment)
-            }
-            defer { for program in programs { program.stop() } }
-            for program in programs { try await program.hears("ready") }
-            try await body(Cinema(folder: folder, programs: programs))
-        }
-    }
-
-    private func isGone(_ process: Int32) async throws -> Bool {
-        for _ in 0..<500 {
-            guard kill(process, 0) == 0 else { return true }
-            try await Task.sleep(for: .milliseconds(20))
-        }
-        return false
-    }
-
     @Test(
-        "seed 001: two programs, one film, in step beside messages; no mpv outlives its program — P16"
+        "players stay synchronized alongside messages, and no mpv outlives its owner",
+        arguments: SampleMode.allCases
     )
-    func seed001() async throws {
-        try await withCinema("SeedSamples") { cinema in
-            let (ada, bob) = (cinema.programs[0], cinema.programs[1])
-            ada.tell("start")
-            // Each has a copy of its own, which lies elsewhere.
-            let copy = "\(cinema.folder)/copy.mkv"
-            try FileManager.default.copyItem(atPath: TestFilm.path, toPath: copy)
-            for (program, film) in [(ada, TestFilm.path), (bob, copy)] {
-                try await program.hears("Active participants: 2")
-                program.tell("listen")
-                program.tell(film)
-            }
-            try await cinema.awaitPlayers(2)
-            let skew = try #require(try cinema.skew(below: .milliseconds(40)))
-            print("two programs' players: \(skew) apart")
-            #expect(skew < .milliseconds(40))
+    func tour(_ mode: SampleMode) async throws {
+        let folder = try makeSampleFolder()
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        // The same film at another path must count as the same item.
+        let copy = "\(folder)/copy.mkv"
+        try FileManager.default.copyItem(atPath: TestFilm.path, toPath: copy)
 
-            ada.tell("wave")
-            try await bob.expect("Received wave")
+        try await withSample("tour", mode, environment: wrapPlayer(in: folder)) { ada, bob in
+            ada.tell("start Fossils")
+            for peer in [ada, bob] { try await peer.hears("visitors 2") }
+            ada.tell("play \(TestFilm.path)")
+            bob.tell("play \(copy)")
+            for peer in [ada, bob] { try await peer.expect("playing") }
+
+            let players = try FileManager.default.contentsOfDirectory(atPath: folder)
+                .compactMap { pid_t($0) }
+            try #require(players.count == 2)
+            let meter = try PlayerMeter(paths: players.map { "\(folder)/\($0)" })
+            try await waitUntil("the players are less than 40 ms apart") {
+                try meter.skew().map { $0 < .milliseconds(40) } ?? false
+            }
+
+            ada.tell("ask Is it real?")
+            try await bob.expect(#"question ["en": "Is it real?"]"#)
             bob.tell("seek")
-            try await ada.expect("jump by another")
-            bob.tell("pause")
-            try await ada.expect("rate 0.0 by another")
-            let meter = try cinema.meter()
-            for _ in 0..<100 {
-                if try meter.values(of: "pause").allSatisfy({ $0?.flag == true }) { break }
-                try await Task.sleep(for: .milliseconds(50))
+            try await ada.expect("jump remote")
+            try await waitUntil("both players have reached the new position") {
+                try meter.values(of: "time-pos").allSatisfy { ($0?.double ?? 0) >= 40 }
             }
-            #expect(try meter.values(of: "pause").map { $0?.flag } == [true, true])
-
+            bob.tell("pause")
+            try await ada.expect("rate remote 0.0")
+            try await bob.hears("rate local 0.0")
+            try await waitUntil("both players are paused") {
+                try meter.values(of: "pause").allSatisfy { $0?.flag == true }
+            }
             let rates = bob.lines.filter { $0.hasPrefix("rate") }
-            #expect(rates == ["rate 1.0 by me", "rate 0.0 by me"])
+            #expect(rates == ["rate local 1.0", "rate local 0.0"])
 
-            // One is killed, the other lets go of its player.
-            let players = cinema.players
+            // One program is killed; the other releases its player and keeps running.
             ada.kill9()
             bob.tell("close")
-            for player in players { #expect(try await isGone(player), "mpv \(player) is left") }
+            try await waitUntil("both players have exited") {
+                players.allSatisfy { kill($0, 0) != 0 }
+            }
         }
     }
 
-    @Test("seed 002: the campaign's film plays for both")
-    func seed002() async throws {
-        let film = URL(fileURLWithPath: TestFilm.path)
-        let campaign = ["video_url=\(film.absoluteString)", "video_title=Feature"]
-        try await withCinema("Seed002", campaign) { cinema in
-            cinema.programs[0].tell("play")
-            for program in cinema.programs { try await program.hears("state joined") }
-            cinema.programs[1].tell("roll")
-            for program in cinema.programs { try await program.expect("plays") }
+    @Test("the film that an activity names plays for all", arguments: [SampleMode.swift5, .swift6])
+    func kiosk(_ mode: SampleMode) async throws {
+        let film = URL(fileURLWithPath: TestFilm.path).absoluteString
+        try await withSample("kiosk", mode) { ada, bob in
+            ada.tell("select \(film)")
+            for peer in [ada, bob] {
+                try await peer.hears("exhibit \(film)")
+                try await peer.hears("session joined")
+            }
+            bob.tell("play")
+            for peer in [ada, bob] { try await peer.expect("playing") }
+        }
+    }
+
+    /// Returns an environment in which each mpv listens on a socket named after its process ID.
+    private func wrapPlayer(in folder: String) throws -> [String: String] {
+        let mpv = try #require(TestFilm.find("mpv"))
+        let script = "#!/bin/sh\nexec '\(mpv)' --input-ipc-server='\(folder)'/$$ \"$@\"\n"
+        try script.write(toFile: "\(folder)/mpv", atomically: false, encoding: .utf8)
+        try #require(chmod("\(folder)/mpv", 0o700) == 0)
+        let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin"
+        return ["PATH": "\(folder):\(path)"]
+    }
+
+    /// Polls for a state of mpv that the samples cannot report.
+    private func waitUntil(
+        _ expectation: Comment,
+        sourceLocation: SourceLocation = #_sourceLocation,
+        _ condition: () throws -> Bool
+    ) async throws {
+        let deadline = ContinuousClock.now + .seconds(20)
+        while try !condition() {
+            try #require(
+                ContinuousClock.now < deadline,
+                expectation,
+                sourceLocation: sourceLocation
+            )
+            try await Task.sleep(for: .milliseconds(20))
         }
     }
 }

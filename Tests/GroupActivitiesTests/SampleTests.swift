@@ -2,181 +2,171 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The samples run, two processes each (`40-groupactivities.md` §13, G2).
+/// Runs the programs in `Tests/Samples` as real processes, in every mode that builds them.
 @Suite(.serialized)
 struct SampleTests {
-    /// Two processes of a sample in the room of one user's node.
-    private func withSample(
-        _ program: String,
-        _ arguments: [[String]] = [[], []],
-        _ body: (Peer, Peer) async throws -> Void
-    ) async throws {
-        try await withUser { environment in
-            let environment = environment.merging(["HUDDLE_PLAYER": "headless"]) { $1 }
-            let programs = try zip(["ada", "bob"], arguments).map {
-                try Peer($0, program, $1, environment: environment)
-            }
-            defer { for program in programs { program.stop() } }
-            for program in programs { try await program.hears("ready") }
-            try await body(programs[0], programs[1])
-        }
-    }
-
-    @Test("seed 000: shared, joined, counted, messages, stopped for all")
-    func seed000() async throws {
-        try await withSample("Seed000") { ada, bob in
+    @Test(
+        "detached tasks can use a session and subscribe again from inside a subscriber",
+        arguments: [false, true]
+    )
+    func intercom(isAlreadyJoined: Bool) async throws {
+        try await withSample("intercom", .swift5) { ada, bob in
+            ada.tell("switch-on")
             ada.tell("start")
-            try await ada.expect("start sharePlay")
-            for program in [ada, bob] {
-                try await program.hears("state joined")
-                try await program.hears("count 2")
+            try await ada.expect("activated true")
+            try await bob.hears("session waiting")
+            if isAlreadyJoined {
+                bob.tell("clock-in")
+                try await bob.hears("session joined")
             }
-            ada.tell("tea")
-            try await bob.expect("Received message: tea")
-            try await ada.expect("sent tea")
-            ada.tell("stop")
-            try await ada.hears("active false")
-            for program in [ada, bob] { try await program.hears("state invalidated: ") }
-        }
-    }
-
-    @Test("seed 000: a manager made over a session that is joined already ends in no recursion")
-    func seed000Late() async throws {
-        try await withSample("Seed000", [[], ["late"]]) { ada, bob in
-            ada.tell("start")
-            try await bob.expect("session ")
-            bob.tell("join")
-            try await bob.hears("state joined")
-            // Its `sink` is told of `.joined` at once, and subscribes again from inside.
-            bob.tell("make")
-            try await bob.hears("count 2")
-            ada.tell("tea")
-            try await bob.expect("Received message: tea")
-            bob.tell("stop")
-            for program in [ada, bob] { try await program.hears("state invalidated: ") }
-        }
-    }
-
-    @Test("seed 001: observed, joined, state for newcomers, messages, left and ended")
-    func seed001() async throws {
-        try await withSample("SeedSamples") { ada, bob in
-            ada.tell("start")
-            for program in [ada, bob] {
-                try await program.expect("Joined session")
-                try await program.expect("Loaded Great Movie")
-                try await program.hears("Active participants: 2")
-                program.tell("listen")
+            bob.tell("switch-on")
+            for peer in [ada, bob] {
+                try await peer.hears("session joined")
+                try await peer.hears("guards 2")
             }
-            ada.tell("play")
-            try await bob.expect("Received play [(key: \"a\", value: \"1\")] at 2023-03-08")
-            bob.tell("leave")
-            try await bob.expect("Session ended: this node left the session")
-            ada.tell("end")
-            try await ada.expect("Session ended:")
-        }
-    }
-
-    @Test("seed 002: a campaign's film comes to both; dismissed, it is left; ended, it is over")
-    func seed002() async throws {
-        let campaign = ["video_url=http://127.0.0.1:9/a.mp4?b=c", "video_title=Feature"]
-        try await withSample("Seed002", [campaign, ["video_title=nothing"]]) { ada, bob in
-            #expect(ada.lines.contains("item Feature http://127.0.0.1:9/a.mp4?b=c"))
-            #expect(bob.lines.contains("item none"))
-            for program in [ada, bob] { try await program.hears("button shown") }
-            ada.tell("play")
-            for program in [ada, bob] {
-                try await program.hears("event SharePlay Event")
-                try await program.hears("state joined")
-            }
-            bob.tell("dismiss")
-            try await bob.hears("enqueued none")
-            try await bob.hears("state invalidated: this node left the session")
-            #expect(!ada.lines.contains { $0.hasPrefix("state invalidated") })
-            ada.tell("end")
-            try await ada.hears("state invalidated: ")
+            ada.tell("say all clear")
+            try await bob.expect("call all clear")
+            try await ada.expect("delivered all clear")
+            (isAlreadyJoined ? bob : ada).tell("end")
+            for peer in [ada, bob] { try await peer.expect("session ended") }
         }
     }
 
     @Test(
-        "seed 003: started, joined, commands to the player of the other, ended",
-        .enabled(if: TestFilm.isPossible, "skipped: mpv or ffmpeg is missing")
+        "asynchronous sequences deliver states, participants and messages",
+        arguments: SampleMode.allCases
     )
-    func seed003() async throws {
-        try await withSample("Seed003", [[TestFilm.path], [TestFilm.path]]) { ada, bob in
-            ada.tell("start")
-            for program in [ada, bob] {
-                try await program.hears("state joined")
-                // A `sink` that nobody keeps hears what is so now, and nothing after it.
-                #expect(program.lines.count { $0.hasPrefix("当前参与者") } == 1)
+    func tour(_ mode: SampleMode) async throws {
+        try await withSample("tour", mode) { ada, bob in
+            ada.tell("start Fossils")
+            for peer in [ada, bob] {
+                try await peer.hears("gallery Fossils")
+                try await peer.hears("session joined")
+                try await peer.hears("visitors 2")
+                let badge = try await peer.hears("badge ")
+                #expect(try await peer.hears("greeting ") == badge)
             }
-            ada.tell("play")
-            try await bob.expect("player plays")
-            ada.tell("seek")
-            try await bob.expect("player seeks 12")
-            bob.tell("change")
-            try await ada.expect("movie b7")
-            bob.tell("end")
-            for program in [ada, bob] { try await program.hears("state invalidated: ") }
+            let sender = try await ada.hears("badge ")
+            ada.tell("ask How old?")
+            try await bob.expect(#"question ["en": "How old?"] at 86400.125 from \#(sender)"#)
+            bob.tell("leave")
+            try await bob.expect("session left")
+            ada.tell("end")
+            try await ada.expect("session ended")
         }
     }
 
-    @Test("seed 004: the view model follows what PipeWire is recorded to have said")
-    func seed004() async throws {
-        var template = Array("/tmp/huddle-sample-XXXXXX".utf8CString)
-        _ = try #require(mkdtemp(&template))
-        let folder = String(
-            decoding: template.dropLast().map(UInt8.init(bitPattern:)),
-            as: UTF8.self
-        )
-        // What is left in a temporary folder does no harm.
-        defer { try? FileManager.default.removeItem(atPath: folder) }
-        try Self.recording.write(toFile: "\(folder)/dump", atomically: false, encoding: .utf8)
-        try #require(mkfifo("\(folder)/end", 0o600) == 0)
-        // Opened in both directions nobody waits; closed, it ends the child that reads it.
-        let end = open("\(folder)/end", O_RDWR | O_CLOEXEC)
-        defer { close(end) }
-        let program = try Peer(
-            "ada",
-            "Seed004",
-            ["sh", "-c", "cat '\(folder)/dump'; exec cat '\(folder)/end'"]
-        )
-        defer { program.stop() }
-        try await program.expect("captured false")
-        try await program.expect("captured true")
-        try await program.expect("captured false")
+    @Test("each participant loads every attachment", arguments: SampleMode.allCases)
+    func journal(_ mode: SampleMode) async throws {
+        try await withSample("tour", mode) { ada, bob in
+            ada.tell("start Fossils")
+            for peer in [ada, bob] {
+                try await peer.hears("gallery Fossils")
+                peer.tell("sketch by \(peer.name)")
+            }
+            for peer in [ada, bob] {
+                try await peer.hears("sketch by ada")
+                try await peer.hears("sketch by bob")
+            }
+        }
     }
 
-    /// A compositor's picture, a reader, their link, and its end.
-    private static let recording = """
+    @Test(
+        "Combine pipelines deliver eligibility and the activity; leaving affects one participant",
+        arguments: [SampleMode.swift5, .swift6]
+    )
+    func kiosk(_ mode: SampleMode) async throws {
+        try await withSample("kiosk", mode) { ada, bob in
+            let footage = "file:///nonexistent/amber.mkv?language=en"
+            for peer in [ada, bob] { try await peer.hears("online true") }
+            ada.tell("select \(footage)")
+            for peer in [ada, bob] {
+                try await peer.hears("exhibit \(footage)")
+                try await peer.hears("session joined")
+            }
+            bob.tell("reset")
+            try await bob.expect("exhibit none")
+            try await bob.hears("session left")
+            #expect(try await ada.hears("session ") == "joined")
+            ada.tell("end")
+            try await ada.expect("session ended")
+        }
+    }
+
+    @Test(
+        "messages control another participant's player",
+        .enabled(if: TestFilm.isPossible, "skipped: mpv or ffmpeg is missing"),
+        arguments: [SampleMode.swift5, .mainActor]
+    )
+    func projector(_ mode: SampleMode) async throws {
+        try await withSample("projector", mode) { ada, bob in
+            bob.tell("load \(TestFilm.path)")
+            ada.tell("start The curator")
+            for peer in [ada, bob] { try await peer.hears("audience 2") }
+            ada.tell("resume")
+            try await bob.expect("playing")
+            ada.tell("intermission")
+            try await bob.expect("rate local 0.0")
+            ada.tell("chapter 31.5")
+            try await bob.expect("jump local 31.")
+            bob.tell("caption Questions & answers")
+            try await ada.expect("caption Questions & answers")
+            bob.tell("end")
+            for peer in [ada, bob] {
+                try await peer.expect("session ended")
+                #expect(peer.lines.count { $0.hasPrefix("initial audience") } == 1)
+            }
+        }
+    }
+
+    @Test("a published property follows screen capture", arguments: [SampleMode.swift5, .swift6])
+    func screenCapture(_ mode: SampleMode) async throws {
+        let folder = try makeSampleFolder()
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        try #require(mkfifo("\(folder)/dump", 0o600) == 0)
+        // Opening a FIFO for both reading and writing does not block. Closing it ends the reader.
+        let descriptor = open("\(folder)/dump", O_RDWR | O_CLOEXEC)
+        try #require(descriptor >= 0)
+        defer { close(descriptor) }
+        let pipeWire = FileHandle(fileDescriptor: descriptor)
+
+        try await withSample("kiosk", mode) { kiosk, _ in
+            kiosk.tell("monitor \(folder)/dump")
+            try await kiosk.expect("masked false")
+            try pipeWire.write(contentsOf: Data(Self.captureStarted.utf8))
+            try await kiosk.expect("masked true")
+            try pipeWire.write(contentsOf: Data(Self.captureStopped.utf8))
+            try await kiosk.expect("masked false")
+        }
+    }
+
+    /// Output of `pw-dump` for a compositor, a recorder and the link between them.
+    private static let captureStarted = """
         [ { "id": 33, "type": "PipeWire:Interface:Node", "info": { "state": "running", "props": {
             "media.class": "Video/Source", "node.name": "gnome-shell", "object.id": 33 } } },
           { "id": 34, "type": "PipeWire:Interface:Node", "info": { "state": "running", "props": {
             "media.class": "Stream/Input/Video", "node.name": "obs", "object.id": 34 } } } ]
         [ { "id": 39, "type": "PipeWire:Interface:Link", "info": { "output-node-id": 33,
             "input-node-id": 34, "state": "active", "error": null } } ]
-        [ { "id": 39, "info": null } ]
 
         """
+
+    private static let captureStopped = #"[ { "id": 39, "info": null } ]"# + "\n"
 
     private static let sources = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
         .appendingPathComponent("Sources").path
 
-    @Test("who depends on 'Huddle' alone sees no Combine (G2)", arguments: [false, true])
-    func consumer(_ isWhole: Bool) throws {
-        var template = Array("/tmp/huddle-consumer-XXXXXX".utf8CString)
-        _ = try #require(mkdtemp(&template))
-        let folder = String(
-            decoding: template.dropLast().map(UInt8.init(bitPattern:)),
-            as: UTF8.self
-        )
+    @Test("a client of Huddle alone cannot import Combine", arguments: [false, true])
+    func consumer(_ hasAllModules: Bool) throws {
+        let folder = try makeSampleFolder()
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        // What a clean build of such a package has: the modules below Huddle. A build that went on to the
-        // product GroupActivities has all in one folder, and there the question finds ours.
+        // A clean build of such a client has only Huddle and its dependencies. Once GroupActivities
+        // is built too, all modules share one folder and `canImport` finds Combine.
         let modules = Peer.products.appendingPathComponent("Modules").path
         for name in try FileManager.default.contentsOfDirectory(atPath: modules) {
-            let isBelow = name.hasPrefix("Mesh") || name.hasPrefix("Huddle.")
-            guard isWhole || isBelow else { continue }
+            let isDependency = name.hasPrefix("Mesh") || name.hasPrefix("Huddle.")
+            guard hasAllModules || isDependency else { continue }
             try FileManager.default.createSymbolicLink(
                 atPath: "\(folder)/\(name)",
                 withDestinationPath: "\(modules)/\(name)"
@@ -200,12 +190,12 @@ struct SampleTests {
         let output = Pipe()
         compiler.standardError = output
         try compiler.run()
-        let said = String(
+        let diagnostics = String(
             decoding: output.fileHandleForReading.readDataToEndOfFile(),
             as: UTF8.self
         )
         compiler.waitUntilExit()
-        #expect(said.contains("there is a Combine") == isWhole, "\(said)")
-        #expect((compiler.terminationStatus == 0) != isWhole, "\(said)")
+        #expect(diagnostics.contains("there is a Combine") == hasAllModules, "\(diagnostics)")
+        #expect((compiler.terminationStatus == 0) != hasAllModules, "\(diagnostics)")
     }
 }

@@ -1,0 +1,10 @@
+/// The samples that are built in the Swift 5 language mode.
+@main
+enum Samples {
+    static func main() async throws {
+        try await run([
+            "tour": { Tour() }, "kiosk": { Kiosk() }, "projector": { Projector() },
+            "intercom": { Intercom() },
+        ])
+    }
+}

@@ -1,1 +1,0 @@
-../../Seed002/FillIns.swift

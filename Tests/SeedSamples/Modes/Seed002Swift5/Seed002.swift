@@ -1,1 +1,0 @@
-../../Seed002/Seed002.swift

@@ -1,1 +1,0 @@
-../../Seed003/FillIns.swift

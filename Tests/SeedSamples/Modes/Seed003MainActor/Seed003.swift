@@ -1,1 +1,0 @@
-../../Seed003/Seed003.swift

@@ -1,1 +1,0 @@
-../../Seed004/FillIns.swift
