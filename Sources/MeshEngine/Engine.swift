@@ -134,6 +134,8 @@ package struct Engine: ~Copyable {
             let companions = companions
             lanes.advance(
                 to: now,
+                local: process,
+                room: room,
                 isTogether: { companions.contains($0) },
                 endpoint: &endpoint
             )

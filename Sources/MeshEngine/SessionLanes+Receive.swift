@@ -35,8 +35,8 @@ extension SessionLanes {
         if message.lane == .reliable, known == nil {
             note(message.channel, name, at: index, endpoint: &endpoint)
         }
-        // Behind a message that waits, the others wait too: order holds.
-        if peers[index].held.isEmpty,
+        // Order matters within a session, so only a held message of the same session blocks this one.
+        if peers[index].heldCounts[name.session] == nil,
             deliver(held, from: nodeID, local: local, room: room, isTogether: isTogether)
         {
             return
@@ -45,7 +45,7 @@ extension SessionLanes {
             statistics.heldTooLong += 1
             return
         }
-        let kept = withPeer(at: index) { $0.held.appendIfFits(held, byteCount: held.bytes.count) }
+        let kept = withPeer(at: index) { $0.hold(held) }
         if !kept { statistics.heldOverflow += 1 }
         shut(held, at: index, endpoint: &endpoint)
     }
@@ -106,14 +106,24 @@ extension SessionLanes {
         endpoint: inout Endpoint
     ) {
         for index in peers.indices where !peers[index].held.isEmpty {
-            let nodeID = peers[index].nodeID
-            let isTogether = isTogether(nodeID)
-            while let first = peers[index].held.first,
-                deliver(first, from: nodeID, local: local, room: room, isTogether: isTogether)
-            {
-                withPeer(at: index) { _ = $0.held.popFirst() }
-            }
+            deliverHeld(at: index, local: local, room: room, isTogether)
             open(at: index, endpoint: &endpoint)
+        }
+    }
+
+    /// Delivers a peer's held messages up to the first one that must still wait.
+    mutating func deliverHeld(
+        at index: Int,
+        local: ProcessID,
+        room: RoomState,
+        _ isTogether: (NodeID) -> Bool
+    ) {
+        let nodeID = peers[index].nodeID
+        let isTogether = isTogether(nodeID)
+        while let first = peers[index].held.first,
+            deliver(first, from: nodeID, local: local, room: room, isTogether: isTogether)
+        {
+            withPeer(at: index) { $0.removeFirstHeld() }
         }
     }
 

@@ -32,10 +32,24 @@ struct SessionLanes: Sendable {
         var backlog = Backlog()
         /// Messages that wait for the room's state, oldest first.
         var held: Queue<Held>
+        /// The number of held messages of each session that has any.
+        var heldCounts: [SessionID: Int] = [:]
         /// Nothing that waits is dropped before this: the node was in no common view until then.
         var heldFloor = Instant.zero
         /// The node's channels that are shut because of what waits.
         var shut: [ChannelNumber] = []
+
+        /// Appends a message to the hold queue; returns `false` if the queue is full.
+        mutating func hold(_ message: Held) -> Bool {
+            guard held.appendIfFits(message, byteCount: message.bytes.count) else { return false }
+            heldCounts[message.name.session, default: 0] += 1
+            return true
+        }
+
+        mutating func removeFirstHeld() {
+            guard let session = held.popFirst()?.name.session else { return }
+            heldCounts[session] = heldCounts[session].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
     }
 
     /// A channel of the other side.
@@ -139,6 +153,8 @@ struct SessionLanes: Sendable {
     /// branch its join cannot come, and it was promised to arrive.
     mutating func advance(
         to now: Instant,
+        local: ProcessID,
+        room: RoomState?,
         isTogether: (NodeID) -> Bool,
         endpoint: inout Endpoint
     ) {
@@ -150,8 +166,9 @@ struct SessionLanes: Sendable {
                     peers[index].heldFloor = now + Self.heldTime
                     break
                 }
-                peers[index].held.popFirst()
+                peers[index].removeFirstHeld()
                 statistics.heldTooLong += 1
+                if let room { deliverHeld(at: index, local: local, room: room, isTogether) }
             }
             open(at: index, endpoint: &endpoint)
             if let due = peers[index].quietDue, due <= now { becomeQuiet(at: index) }
