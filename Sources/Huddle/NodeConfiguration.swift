@@ -43,8 +43,12 @@ public struct NodeConfiguration: Sendable {
     public var faults: LinkConditions?
     /// Makes the faults' draws the same from run to run.
     public var faultSeed: UInt64 = 1
+    /// Whether the identity and the room secret exist in memory only.
+    package var isEphemeral = false
     /// Adapts the engine's limits and times; for tests and experiments.
     package var adapt: @Sendable (inout EngineConfiguration) -> Void = { _ in }
+    /// Called on the node's thread, once for each other protocol version seen on the network.
+    package var onVersionMismatch: @Sendable (VersionMismatch) -> Void = { _ in }
 
     /// The configuration of a node called `name` that keeps its files in `places`.
     public init(name: String, places: Places) {

@@ -18,8 +18,10 @@ struct NodeParts: ~Copyable {
     let secrets: any SecretSource
 
     init(_ configuration: NodeConfiguration) throws(HuddleError) {
-        let identity = try Self.identity(configuration.places.keyFile)
-        let lock = try Self.lock(configuration.places.keyFile)
+        var secrets = SystemSecrets()
+        let (isEphemeral, keyFile) = (configuration.isEphemeral, configuration.places.keyFile)
+        let identity = isEphemeral ? Identity(from: &secrets) : try Self.identity(keyFile)
+        let lock: InstanceLock? = isEphemeral ? nil : try Self.lock(keyFile)
         let port = try Self.port(configuration)
         let loop: EventLoop
         do {
@@ -27,7 +29,6 @@ struct NodeParts: ~Copyable {
         } catch {
             throw HuddleError(.system, "cannot create the node's event loop: \(error)")
         }
-        var secrets = SystemSecrets()
         var engineConfiguration = EngineConfiguration(
             incarnation: secrets.word(),
             seed: secrets.word(),
@@ -56,7 +57,7 @@ struct NodeParts: ~Copyable {
         )
         self.secrets = secrets
         discovery = Self.discovery(configuration)
-        store = RoomStore(path: configuration.places.rooms)
+        store = isEphemeral ? nil : RoomStore(path: configuration.places.rooms)
         self.lock = lock
     }
 

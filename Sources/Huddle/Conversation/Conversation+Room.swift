@@ -1,4 +1,3 @@
-import FoundationEssentials
 import MeshNet
 package import MeshWire
 
@@ -14,15 +13,12 @@ extension Conversation {
     /// node of its own. Throws ``HuddleError`` if neither can be had.
     package func room(orNew name: String) async throws(HuddleError) -> Room {
         if let node = currentNode { return try await room(of: node, orNew: name) }
-        // Not the folder of a node that is on its way into that room already, or of another conversation.
-        let number = UInt32.random(in: .min ... .max)
-        let folder = "\(ProcessInfo.processInfo.processIdentifier).\(number)"
         let node: Node
         do throws(EligibilityDiagnosis) {
             guard self === Self.process else { throw .noRoom }
-            node = try await LocalRoom.enter(folder)
+            node = try await LocalRoom.enter()
         } catch {
-            node = try await LocalRoom.start(folder)
+            node = try await LocalRoom.start()
         }
         if let other = currentNode {
             await node.stop()

@@ -7,9 +7,8 @@ import MeshWire
 /// Whoever may open that node's control socket, this user alone, may ask it for an invitation; the
 /// program comes in as its guest, with an identity of its own that ends with it.
 package enum LocalRoom {
-    /// A node of this process that is in the room; its files stand in a folder of this name.
+    /// A node of this process that is in the room.
     package static func enter(
-        _ name: String = "\(ProcessInfo.processInfo.processIdentifier)",
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(EligibilityDiagnosis) -> Node {
         guard let places = Places.ofUser else { throw .noRoom }
@@ -23,7 +22,7 @@ package enum LocalRoom {
         }
         guard let link else { throw .noRoom }
         do {
-            var configuration = configuration(name, places, adapt)
+            var configuration = configuration(places, adapt)
             // A room that stays on this machine is entered the same way.
             if InviteLink(link)?.addresses.allSatisfy(\.isLoopback) == true {
                 configuration.reach = .loopback
@@ -43,24 +42,29 @@ package enum LocalRoom {
 
     /// A node of this process in no room, with an identity of its own that ends with it.
     package static func start(
-        _ name: String = "\(ProcessInfo.processInfo.processIdentifier)",
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(HuddleError) -> Node {
         guard let places = Places.ofUser else {
             throw HuddleError(.system, "cannot locate your home directory: HOME is not set")
         }
-        return try await Node.start(configuration(name, places, adapt))
+        return try await Node.start(configuration(places, adapt))
+    }
+
+    /// Deletes the identity keys and room secrets that older programs store in the runtime folder.
+    package static func removeLegacyKeys(in places: Places) {
+        try? FileManager.default.removeItem(atPath: "\(places.runtime)/programs")
     }
 
     private static func configuration(
-        _ name: String,
         _ places: Places,
         _ adapt: (inout NodeConfiguration) -> Void
     ) -> NodeConfiguration {
         var configuration = NodeConfiguration(
             name: ProcessInfo.processInfo.processName,
-            places: Places(below: "\(places.runtime)/programs/\(name)")
+            places: places
         )
+        configuration.isEphemeral = true
+        removeLegacyKeys(in: places)
         adapt(&configuration)
         return configuration
     }

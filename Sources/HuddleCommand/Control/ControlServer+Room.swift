@@ -81,6 +81,7 @@ extension ControlServer {
     }
 
     func leaveRoom() async throws(ControlFailure) -> [JSON.Member] {
+        LocalRoom.removeLegacyKeys(in: node.configuration.places)
         let entry = await node.entry
         if entry == nil { _ = try await requireRoom() }
         let name = await node.nameOfRoom
