@@ -79,6 +79,14 @@ let package = Package(
             providers: [.apt(["libsodium-dev"])]
         ),
         .target(name: "CLinux"),
+        // Without `pkgConfig`, which would warn library users about a package that only the CLI needs.
+        .systemLibrary(name: "CQREncode"),
+        .target(
+            name: "CBuildInfo",
+            cSettings: [
+                .define("HUDDLE_COMMIT", to: "\"\(Context.environment["HUDDLE_COMMIT"] ?? "")\"")
+            ]
+        ),
 
         // The sans-IO core: arrows point only downward.
         layer("MeshWire"),
@@ -122,6 +130,7 @@ let package = Package(
                 "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine",
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshWire",
+                "CBuildInfo", "CQREncode",
             ],
             swiftSettings: house
         ),

@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import MeshCrypto
 import Synchronization
 
 /// The program `huddle`: finds the command, runs it, and turns failures into words and exit codes.
@@ -46,7 +47,8 @@ struct Main {
             return nil
         }
         if first == "--version" || first == "-V" {
-            Terminal.print("huddle \(Usage.version)")
+            let build = "commit \(SourceCommit.name), protocol version \(MessageType.version)"
+            Terminal.print("huddle \(Usage.version)\n\(build)")
             return nil
         }
         if first == "--help" || first == "-h" {
@@ -56,7 +58,7 @@ struct Main {
         guard let command = commandTable.first(where: { $0.name == first }) else {
             let near = suggestion(for: first, among: commandTable.map(\.name))
             throw .usage(
-                "there is no command '\(first.printable)'",
+                "unknown command '\(first.printable)'",
                 hint: near.map { "did you mean 'huddle \($0)'?" }
             )
         }
@@ -71,27 +73,34 @@ struct Main {
     private static func report(_ failure: Failure, asJSON: Bool) {
         guard failure.code != "stopped" else { return }
         if asJSON { Terminal.print(failure.json.description) }
-        Terminal.log("huddle: \(failure.message)")
-        if let hint = failure.hint { Terminal.log("        \(hint)") }
+        Terminal.log("huddle: \(failure.message.printableLines)")
+        if let hint = failure.hint { Terminal.log("        \(hint.printableLines)") }
     }
 }
 
 /// `huddle help [COMMAND]`.
 enum HelpCommand {
+    /// The generators that `--format` selects.
+    static let formats: [String: @Sendable ([CommandSpecification]) -> String] = [
+        "man": Reference.manPage, "markdown": Reference.markdown,
+        "bash": Completions.bash, "zsh": Completions.zsh, "fish": Completions.fish,
+    ]
+
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        let generate = try invocation.choice("--format") { formats[$0] }
         guard let name = invocation.operands.first else {
-            Terminal.print(Usage.overview(commandTable))
+            Terminal.print(generate?(commandTable) ?? Usage.overview(commandTable))
             return ExitCode.success
         }
         guard let command = commandTable.first(where: { $0.name == name }) else {
             let near = suggestion(for: name, among: commandTable.map(\.name))
             throw .usage(
-                "there is no command '\(name.printable)'",
+                "unknown command '\(name.printable)'",
                 hint: near.map { "did you mean 'huddle help \($0)'?" }
             )
         }
-        Terminal.print(Usage.help(command))
+        Terminal.print(generate?([command]) ?? Usage.help(command))
         return ExitCode.success
     }
 }

@@ -29,10 +29,10 @@ enum SimExplore {
         print(line(report, "\(report.depth + 1)"))
         print(
             """
-              the invariant is broken: \(violation.invariant)
-              seen: \(violation.detail)
+              invariant violated: \(violation.label)
+              observed: \(violation.detail)
               commit: \(SourceCommit.name)
-              the way there:
+              steps to reproduce:
             \(report.way.map { "    \($0)" }.joined(separator: "\n"))
             """
         )

@@ -14,15 +14,18 @@ enum SimScenario {
     /// Prints the transcript of one, a line for each of several; answers the exit code.
     ///
     /// Throws unless every file holds a scenario; none is told before all are read.
-    static func run(_ options: SimOptions) throws(SimOptions.UsageError) -> Int32 {
+    static func run(_ options: SimOptions) throws(Failure) -> Int32 {
         var files: [String] = []
         for place in options.scenarios { files += try self.files(at: place) }
         var read: [(file: String, scenario: Scenario)] = []
         for file in files {
-            let scenario = try Self.scenario(in: file)
+            let scenario = try SimCommand.parse(file, Scenario.init(parsing:))
             // Of a folder, the long ones are told only where that is asked for.
             let isNamed = options.scenarios.contains(file)
             if isNamed || options.isLong || !scenario.isLong { read.append((file, scenario)) }
+        }
+        guard !read.isEmpty else {
+            throw .usage("all scenarios are marked as long", hint: "add --long", command: "sim")
         }
         let scenarios = read
         var failures = 0
@@ -44,7 +47,7 @@ enum SimScenario {
             }
         )
         if scenarios.count > 1 {
-            let verdict = failures == 0 ? "everything in them is so" : "\(failures) failed"
+            let verdict = failures == 0 ? "all passed" : "\(failures) failed"
             print("verdict: \(scenarios.count) scenarios, \(verdict)")
         }
         return failures == 0 ? 0 : 1
@@ -69,8 +72,8 @@ enum SimScenario {
             return
         }
         print("\(report.name)  FAILED  \(file):\(failure.line)")
-        print("  says: \(failure.statement)")
-        print("  seen: \(failure.reason)")
+        print("  expected: \(failure.statement)")
+        print("  observed: \(failure.reason)")
     }
 
     private static func rewrite(_ file: String, _ scenario: Scenario, _ report: ScenarioReport) {
@@ -84,27 +87,14 @@ enum SimScenario {
     }
 
     /// The file itself, or the files of a folder that end in `.txt`, by name.
-    private static func files(at place: String) throws(SimOptions.UsageError) -> [String] {
+    private static func files(at place: String) throws(Failure) -> [String] {
         guard let names = try? FileManager.default.contentsOfDirectory(atPath: place) else {
             return [place]
         }
         let files = names.filter { $0.hasSuffix(".txt") }.sorted()
         guard !files.isEmpty else {
-            throw SimOptions.UsageError(
-                description: "--scenario: no file in `\(place)` ends in .txt"
-            )
+            throw .usage("'\(place)' contains no .txt files", command: "sim")
         }
         return files.map { URL(filePath: place).appending(path: $0).relativePath }
-    }
-
-    private static func scenario(in file: String) throws(SimOptions.UsageError) -> Scenario {
-        guard let data = FileManager.default.contents(atPath: file) else {
-            throw SimOptions.UsageError(description: "--scenario: cannot read `\(file)`")
-        }
-        do {
-            return try Scenario(parsing: String(decoding: data, as: UTF8.self))
-        } catch {
-            throw SimOptions.UsageError(description: "\(file): \(error)")
-        }
     }
 }

@@ -1,12 +1,15 @@
+import CBuildInfo
 import Foundation
 
 /// Which commit of its sources this program comes from, as far as can be known.
 enum SourceCommit {
-    /// The commit's hash: `HUDDLE_COMMIT` if that is set, else what is checked out above the program.
+    /// The commit's hash: `HUDDLE_COMMIT` at run or build time, else what is checked out above the program.
     static var name: String {
         if let name = ProcessInfo.processInfo.environment["HUDDLE_COMMIT"], !name.isEmpty {
             return name
         }
+        let embedded = unsafe String(cString: huddle_build_commit())
+        if !embedded.isEmpty { return embedded }
         guard let program = Bundle.main.executableURL?.resolvingSymlinksInPath() else {
             return "unknown"
         }

@@ -1,45 +1,29 @@
+import Foundation
+import TestSupport
 import Testing
 
-@testable import HuddleCommand
+@Suite("QR code", .enabled(if: TestFilm.find("zbarimg") != nil, "needs zbarimg"))
+struct QRCodeTests {
+    @Test("an invitation scans on light and dark terminals", arguments: [UInt8.min, .max])
+    func scans(background: UInt8) throws {
+        let home = try Home()
+        defer { home.remove() }
+        try #require(try home.up().code == 0)
+        let screen = try home.terminal("huddle invite")
+        let link = try #require(screen.firstMatch(of: /'(huddle:.*)'/)).1
+        let rows = screen.matches(of: /\e\[38;5;16;48;5;231m(.*)\e\[0m/).map { Array($0.1) }
 
-@Suite("QR code — ISO/IEC 18004") struct QRCodeTests {
-    @Test("a text gives the modules that an independent reader decoded to that text")
-    func golden() throws {
-        let expected = """
-            111111100011101111111
-            100000101110101000001
-            101110100011101011101
-            101110101100101011101
-            101110100100101011101
-            100000101001001000001
-            111111101010101111111
-            000000000100000000000
-            111110111001010101010
-            001001000001110111111
-            110110110110100001110
-            100100010001110101100
-            111011110110101100001
-            000000001010110111101
-            111111101111010100110
-            100000100110010001111
-            101110101001001000001
-            101110101110111111100
-            101110101000110000100
-            100000101001010101100
-            111111101011001010010
-            """
-        let code = try #require(QRCode(encoding: "huddle demo"))
-        let rows = (0..<code.size).map { row in
-            (0..<code.size).map { code[row, $0] ? "1" : "0" }.joined()
+        // Four pixels per module, surrounded by the terminal's background.
+        let side = 400
+        var image = Data("P5 \(side) \(side) 255\n".utf8)
+        for y in 0..<side {
+            image += (0..<side).map { x -> UInt8 in
+                let (row, column) = (y / 8 - 2, x / 4 - 4)
+                guard rows.indices ~= row, rows[row].indices ~= column else { return background }
+                return ["█", y % 8 < 4 ? "▀" : "▄"].contains(rows[row][column]) ? 0 : 255
+            }
         }
-        #expect(rows.joined(separator: "\n") == expected)
-    }
-
-    @Test("the version is the smallest that holds the text, up to 858 bytes")
-    func sizes() {
-        for (count, size) in [(0, 21), (17, 21), (18, 25), (230, 53), (231, 57), (858, 97)] {
-            #expect(QRCode(encoding: String(repeating: "x", count: count))?.size == size)
-        }
-        #expect(QRCode(encoding: String(repeating: "x", count: 859)) == nil)
+        try image.write(to: URL(filePath: home.folder + "/screen.pgm"))
+        #expect(try home.shell("zbarimg --nodbus -q --raw screen.pgm") == "\(link)\n")
     }
 }

@@ -153,7 +153,7 @@ struct ShellTests {
             try await ada.expect("state joined")
             ada.tell("show skip Inter\u{1b}[2Jmezzo\u{202e}")
             let line = try await node.expect("SharePlayPeer skipped to Inter")
-            #expect(line.hasSuffix("mezzo\u{fffd}") && !line.contains("\u{1b}"), "\(line)")
+            #expect(line.hasSuffix(#"mezzo\u{202E}"#) && !line.contains("\u{1b}"), "\(line)")
             let list = try user.huddle("notices")
             #expect(try await list.expect("   1  SharePlayPeer skipped to").contains("mezzo"))
 

@@ -5,7 +5,9 @@
 enum Layers {
     /// For each module the modules of the package that it may import.
     static let imports: [String: Set<String>] = [
+        "CBuildInfo": [],
         "CLinux": [],
+        "CQREncode": [],
         "CSodium": [],
         "MeshWire": [],
         "MeshCrypto": ["CSodium", "MeshWire"],
@@ -33,7 +35,7 @@ enum Layers {
         ],
         "HuddleCommand": [
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
-            "MeshStore", "MeshFaults",
+            "MeshStore", "MeshFaults", "CBuildInfo", "CQREncode",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshWire",
         ],
@@ -98,6 +100,8 @@ enum Layers {
         "Sources/HuddleCommand/System/ChildProcess.swift",
         "Sources/HuddleCommand/System/Signals.swift",
         "Sources/HuddleCommand/System/SystemCalls.swift",
+        "Sources/HuddleCommand/SourceCommit.swift",
+        "Sources/HuddleCommand/Terminal/QRCode.swift",
     ]
 
     /// The folders and files whose declarations may be public.

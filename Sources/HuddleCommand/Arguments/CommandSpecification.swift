@@ -10,6 +10,13 @@ struct OptionSpecification: Sendable {
     var isRepeatable = false
     /// Whether usage texts leave the option out.
     var isHidden = false
+    /// Whether the option takes all following words up to the next option.
+    var isVariadic = false
+    /// The possible values, if there is a fixed set.
+    var choices: [String] = []
+
+    /// The name followed by the placeholder for the value.
+    var synopsis: String { value.map { "\(name) \($0)" } ?? name }
 
     static func flag(_ name: String, _ summary: String, hidden: Bool = false) -> Self {
         Self(name: name, summary: summary, isHidden: hidden)
@@ -19,6 +26,7 @@ struct OptionSpecification: Sendable {
         _ name: String,
         _ value: String,
         _ summary: String,
+        choices: [String] = [],
         repeatable: Bool = false,
         hidden: Bool = false
     ) -> Self {
@@ -27,7 +35,9 @@ struct OptionSpecification: Sendable {
             value: value,
             summary: summary,
             isRepeatable: repeatable,
-            isHidden: hidden
+            isHidden: hidden,
+            isVariadic: value.hasSuffix("..."),
+            choices: choices
         )
     }
 }
@@ -55,8 +65,8 @@ struct CommandSpecification: Sendable {
     var options: [OptionSpecification] = []
     /// Whether it talks to a running node, or runs one.
     var isOfNode = true
-    /// Whether everything behind the command's name is handed on unread.
-    var isOpaque = false
+    /// Whether any option may be repeated, with the last value taking effect.
+    var allowsOverrides = false
     /// Runs the command.
     var body: Body
 
@@ -65,12 +75,23 @@ struct CommandSpecification: Sendable {
         options + [.flag("--help", "show this help")] + (isOfNode ? [Self.socketOption] : [])
     }
 
+    /// The options that help and completions show.
+    var visibleOptions: [OptionSpecification] { allOptions.filter { !$0.isHidden } }
+
+    /// The usage line.
+    var synopsis: String {
+        ["huddle", name, operands, "[OPTION...]"].filter { !$0.isEmpty }.joined(separator: " ")
+    }
+
+    /// The summary as a sentence.
+    var abstract: String { summary.prefix(1).uppercased() + summary.dropFirst() + "." }
+
     private static let socketOption = OptionSpecification.value(
         "--socket",
         "PATH",
-        "the node's control socket, instead of the usual one"
+        "use this control socket instead of the default"
     )
 }
 
 /// The option that every reporting command has.
-let jsonOption = OptionSpecification.flag("--json", "print one JSON object instead of text")
+let jsonOption = OptionSpecification.flag("--json", "print JSON, one object per line")

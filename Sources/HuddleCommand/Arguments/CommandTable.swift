@@ -1,19 +1,20 @@
 /// The commands of `huddle`, in the order of its help.
 ///
-/// Usage texts, parsing, suggestions and (later) man pages and completions all come from here.
+/// Usage texts, parsing, suggestions, the man page and completions all come from here.
 let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "demo",
-        summary: "the whole story on this machine, real processes, about 12 s",
+        summary: "run a five-node demonstration on this machine",
         discussion: [
-            "Starts five nodes on loopback, each a process with a home of its own, and checks every "
-                + "claim it prints. Nothing is left behind, however it ends, unless --keep asks for it.",
-            "exit: 0 every claim held, 1 one did not (it says which), 130 or 143 if stopped.",
+            "Starts five node processes on loopback, then demonstrates and checks joining, "
+                + "messaging, leader failover and recovery from a partition. Temporary files are "
+                + "removed unless --keep is given.",
+            "Exits with 0 if all checks pass, and with 1 if one fails.",
         ],
         options: [
             jsonOption,
-            .value("--fault", "TEXT", "the links' conditions (default 'loss 5% delay 20ms')"),
-            .flag("--keep", "keep the nodes' folder, for reading their logs"),
+            .value("--fault", "TEXT", "link conditions (default: 'loss 5% delay 20ms')"),
+            .flag("--keep", "keep the nodes' temporary folder and logs"),
         ],
         isOfNode: false,
         body: DemoCommand.run
@@ -21,14 +22,15 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "watch",
         operands: "FILE|URL...",
-        summary: "films and music with others, everyone on the same frame",
+        summary: "play video or audio in sync with others",
         discussion: [
-            "Everybody has a copy of their own, or the same address. Without --join it goes into the room "
-                + "of 'huddle up', or makes one and prints a code for the others. What one person does, all "
-                + "see: play, pause, move, change the speed. Several files make a playlist; "
-                + "what nobody can play is passed over.",
-            "Needs the player mpv (Debian's package mpv). With --json it reads lines: play, pause, "
-                + "seek SECONDS, rate FACTOR, next, previous, invite, quit.",
+            "Each viewer needs mpv, and a copy of the file or a URL. Without --join, the "
+                + "command joins the room of your running node, or creates a room and prints an "
+                + "invitation code. Play, pause, seek and speed changes apply to all viewers. "
+                + "Several files form a playlist; an item that no viewer can play is skipped.",
+            "With --json, events go to standard output and these commands are read from "
+                + "standard input: play, pause, seek SECONDS, rate FACTOR, next, previous, "
+                + "invite, quit.",
         ],
         examples: [
             "huddle watch film.mkv",
@@ -36,21 +38,23 @@ let commandTable: [CommandSpecification] = [
         ],
         operandCount: 1...250,
         options: [
-            .value("--join", "CODE|LINK", "watch with those who gave you this"),
-            .flag("--lead", "only the session's lead plays, pauses and moves"),
+            .value("--join", "CODE|LINK", "join other viewers with an invitation"),
+            .flag("--lead", "let only the session lead control playback"),
             .value(
                 "--wait-for",
                 "REASON",
-                "all wait for: stall, break, person, sound, seek",
+                "pause all viewers on: stall, break, person, sound or seek",
+                choices: ["stall", "break", "person", "sound", "seek"],
                 repeatable: true
             ),
-            .value("--offset", "SECONDS", "your copy shows everything so much later"),
-            .value("--delay", "SECONDS", "your sound comes so much late: Bluetooth, a television"),
-            .flag("--private", "tell the others nothing of your copy but how long it is"),
-            .value("--name", "NAME", "what the others see"),
-            .flag("--headless", "without window and sound"),
-            .flag("--loopback", "stay on this machine: no other interface is used"),
-            .value("--fault", "TEXT", "impair this node's own links", repeatable: true),
+            .value("--offset", "SECONDS", "how much later each scene occurs in your copy"),
+            .value("--delay", "SECONDS", "latency of your audio output, such as Bluetooth"),
+            .flag("--private", "share only the duration, not the name, size or fingerprint"),
+            .flag("--insecure", "do not verify the TLS certificates of https URLs"),
+            .value("--name", "NAME", "your display name"),
+            .flag("--headless", "play without a window or sound"),
+            .flag("--loopback", "use only the loopback interface"),
+            .value("--fault", "TEXT", "inject faults into outgoing packets", repeatable: true),
             jsonOption,
             .value(
                 "--player-socket",
@@ -64,29 +68,39 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "up",
-        summary: "start a node; make a room or resume the last one",
+        summary: "start a node, and create or resume a room",
         discussion: [
-            "Runs in the foreground until Ctrl-C, or with --detach until 'huddle down'. Without "
-                + "--room it resumes the stored room, and makes one if there is none.",
-            "A room follows one policy for ever. available: every side of a split goes on, and a merge "
-                + "joins them. majority: only the side with more than half of the members goes on; the "
-                + "others take no writes.",
-            "The text of --fault is 'loss 5% delay 20ms'; see 'huddle fault --help'.",
+            "The node runs until Ctrl-C or 'huddle down'. Without --room, it resumes the "
+                + "stored room, or creates one if none is stored.",
+            "The partition policy is fixed when a room is created. With 'available', every "
+                + "side of a partition accepts writes, and the sides merge when they reconnect. "
+                + "With 'majority', only a side with more than half of the members accepts "
+                + "writes.",
+            "See 'huddle fault --help' for the syntax of --fault.",
         ],
         examples: [
             "huddle up --detach",
             "huddle up --room kitchen --name anna",
         ],
         options: [
-            .value("--room", "NAME", "make a new room of this name"),
-            .value("--policy", "POLICY", "of the new room: available (default) or majority"),
-            .value("--survivor", "TIME", "majority: go on without it after so long, such as 30s"),
-            .value("--name", "NAME", "what the others see, from now on (default: user@host)"),
-            .value("--port", "PORT", "UDP port of the data socket (default: any free one)"),
-            .value("--fault", "TEXT", "impair this node's own links", repeatable: true),
+            .value("--room", "NAME", "create a new room with this name"),
+            .value(
+                "--policy",
+                "POLICY",
+                "with --room: available (default) or majority",
+                choices: ["available", "majority"]
+            ),
+            .value(
+                "--survivor",
+                "TIME",
+                "continue without a majority after this time, such as 30s"
+            ),
+            .value("--name", "NAME", "set and remember the display name (default: user@host)"),
+            .value("--port", "PORT", "UDP data port (default: any free port)"),
+            .value("--fault", "TEXT", "inject faults into outgoing packets", repeatable: true),
             .flag("--detach", "run in the background; return when the node is ready"),
-            .flag("--no-room", "make and resume no room: wait for 'huddle join'"),
-            .flag("--loopback", "stay on this machine: no other interface is used"),
+            .flag("--no-room", "start without a room and wait for 'huddle join'"),
+            .flag("--loopback", "use only the loopback interface"),
             jsonOption,
             .value("--ready-descriptor", "N", "write one JSON line there when ready", hidden: true),
             .value("--parent", "PID", "end when this parent process ends", hidden: true),
@@ -95,16 +109,16 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "invite",
-        summary: "a short code and a link for one guest",
+        summary: "create an invitation code and link for one guest",
         discussion: [
-            "Code and link admit one guest together: using one burns both. They end after 10 minutes, "
-                + "after 5 wrong guesses, or with --close."
+            "The code and the link are one invitation. It expires after one use, 10 minutes "
+                + "or 5 wrong guesses."
         ],
         options: [
-            .flag("--link", "print the link alone"),
-            .flag("--code", "print the code alone"),
-            .flag("--wait", "stay until the guest has come"),
-            .flag("--close", "close the open invitations"),
+            .flag("--link", "print only the link"),
+            .flag("--code", "print only the code"),
+            .flag("--wait", "wait until the guest has joined"),
+            .flag("--close", "cancel all open invitations"),
             jsonOption,
         ],
         body: InviteCommand.run
@@ -112,11 +126,11 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "join",
         operands: "CODE|LINK",
-        summary: "enter a room with a code or a link",
+        summary: "join a room with an invitation code or link",
         discussion: [
-            "A code works on the local network without any address; --at gives one where multicast "
-                + "does not reach. Secrets can stay out of the argument list: --link-file, --link-fd, or "
-                + "the prompt, which comes if nothing is given."
+            "The inviting node is found by multicast on the local network. Where multicast "
+                + "is blocked, use the link or --at. To keep the invitation out of the process "
+                + "list, use --link-file or --link-fd, or omit the argument to be prompted."
         ],
         examples: [
             "huddle join 07-4K9QXMC",
@@ -125,49 +139,49 @@ let commandTable: [CommandSpecification] = [
         ],
         operandCount: 0...1,
         options: [
-            .value("--at", "ADDRESS", "ask this address too, besides looking around"),
+            .value("--at", "ADDRESS", "also try the inviting node at this IP address and port"),
             .value("--link-file", "FILE", "read the link or code from a file"),
-            .value("--link-fd", "N", "read the link or code from an open descriptor"),
+            .value("--link-fd", "N", "read the link or code from a file descriptor"),
             jsonOption,
         ],
         body: JoinCommand.run
     ),
     CommandSpecification(
         name: "status",
-        summary: "this node, its room, who leads, which sessions run",
+        summary: "show the node, its room, members and sessions",
         options: [jsonOption],
         body: StatusCommand.run
     ),
     CommandSpecification(
         name: "peers",
-        summary: "the others: address, round trip, loss",
+        summary: "show each peer's address, round-trip time and loss",
         options: [jsonOption],
         body: PeersCommand.run
     ),
     CommandSpecification(
         name: "sessions",
-        summary: "what the room does together: activities, who takes part, who leads",
+        summary: "list the room's sessions and their participants",
         options: [jsonOption],
         body: SessionsCommand.run
     ),
     CommandSpecification(
         name: "start",
         operands: "IDENTIFIER [KEY=VALUE...]",
-        summary: "start an activity for the programs that know it",
+        summary: "start a SharePlay activity",
         discussion: [
-            "IDENTIFIER is the activityIdentifier of a SharePlay program; what stands behind it are the "
-                + "fields of its activity, as text. --payload has the whole value as JSON, also nested. "
-                + "Programs of the room that listen for it are offered the session. An activity that runs "
-                + "ends, unless it is the same one."
+            "IDENTIFIER is the activityIdentifier of a SharePlay program. Each KEY=VALUE "
+                + "sets a text field of the activity; use --payload for other types and nested "
+                + "values. The session is offered to programs in the room that listen for this "
+                + "activity. If a different activity is running, it ends."
         ],
         examples: [
-            "huddle start org.example.watch movieID=12 --title 'Film night'",
+            "huddle start org.example.quiz topic=rivers --title 'Quiz night'",
             "huddle start org.example.quiz --payload quiz.json",
         ],
         operandCount: 1...64,
         options: [
-            .value("--title", "TITLE", "what people are shown, at most 256 bytes"),
-            .value("--payload", "FILE", "the activity's value as JSON; - reads the standard input"),
+            .value("--title", "TITLE", "title shown to members, at most 256 bytes"),
+            .value("--payload", "FILE", "read the activity as JSON; - reads stdin"),
             jsonOption,
         ],
         body: StartCommand.run
@@ -175,24 +189,26 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "open",
         operands: "[SESSION]",
-        summary: "where to go without the program: a session's web address",
+        summary: "open an activity's fallback URL in the browser",
         discussion: [
-            "Shows the address that an activity names for those who lack its program, and opens it by "
-                + "xdg-open once you say yes. It comes from another member: read it first. Only https is "
-                + "opened. SESSION is an activity's identifier or the beginning of a session's; it may be left "
-                + "out if one session has an address."
+            "An activity can provide a URL for members who do not have its program. This "
+                + "command shows the URL and, after confirmation, opens it with xdg-open. The URL "
+                + "comes from another member, so check it first. Only https URLs are opened.",
+            "SESSION is an activity identifier or a prefix of a session ID. It is optional "
+                + "if only one session has a URL.",
         ],
         operandCount: 0...1,
-        options: [.flag("--yes", "open it without a question"), jsonOption],
+        options: [.flag("--yes", "do not ask for confirmation"), jsonOption],
         body: OpenCommand.run
     ),
     CommandSpecification(
         name: "notices",
         operands: "[accept|decline [NUMBER]]",
-        summary: "what others told the room that they did; their invitations",
+        summary: "list notices, or answer an invitation to an activity",
         discussion: [
-            "Without a word it lists the newest notices. accept and decline answer an invitation: the "
-                + "newest, or that of the number given. An activity starts when the first one accepts."
+            "Without arguments, lists recent notices. 'accept' and 'decline' answer the "
+                + "invitation with that NUMBER, or the latest one. The activity starts when the "
+                + "first member accepts."
         ],
         operandCount: 0...2,
         verbs: ["accept", "decline"],
@@ -202,11 +218,11 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "chat",
         operands: "[TEXT]",
-        summary: "say something to the room, or talk",
+        summary: "send a message to the room, or chat interactively",
         discussion: [
-            "With TEXT it sends that, says who got it and ends; it waits 30 s for an answer at most, "
-                + "5 s where somebody is away. Without, it shows what is said as it comes and sends "
-                + "every line you type, until Ctrl-D or Ctrl-C."
+            "With TEXT, sends the message and reports who received it. It waits up to 30 s, "
+                + "or 5 s if a member is away. Without TEXT, prints incoming messages and sends "
+                + "each line you type, until Ctrl-D or Ctrl-C."
         ],
         examples: ["huddle chat 'dinner is ready'"],
         operandCount: 0...1,
@@ -216,14 +232,17 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "values",
         operands: "get|set|list|delete|watch|conflicts [KEY [VALUE]]",
-        summary: "the room's shared values, with compare-and-set",
+        summary: "read and write the room's shared values",
         discussion: [
-            "get KEY · set KEY VALUE · list · delete KEY · watch [KEY]. Every write has a revision; with "
-                + "--if-revision, --expect or --if-absent a write happens only if the value is still "
-                + "what you saw, otherwise the exit code is 1 and nothing changed.",
-            "conflicts · conflicts ack [KEY]. After a split that healed, the list shows what both sides had "
-                + "changed and no rule could join: the value that was kept, the one that was lost, who wrote "
-                + "them. 'ack' settles one of them for everybody and leaves the value as it is.",
+            "The forms are 'get KEY', 'set KEY VALUE', 'list', 'delete KEY' and 'watch "
+                + "[KEY]'. Every write has a revision. --if-revision, --expect and --if-absent "
+                + "make a write conditional: if the condition fails, nothing changes and the exit "
+                + "status is 1.",
+            "To a pipe or file, 'get' writes the exact bytes and a newline. On a terminal, "
+                + "it escapes control characters and shows binary values in hexadecimal.",
+            "'conflicts' lists values that both sides of a partition changed: the version "
+                + "that was kept, the one that was discarded, and their authors. 'conflicts ack "
+                + "[KEY]' dismisses a conflict for all members without changing the value.",
         ],
         examples: [
             "huddle values set colour red",
@@ -233,55 +252,59 @@ let commandTable: [CommandSpecification] = [
         operandCount: 1...3,
         verbs: ["get", "set", "list", "delete", "watch", "conflicts"],
         options: [
-            .value("--if-revision", "REVISION", "only if the value has this revision"),
-            .value("--expect", "VALUE", "only if the value is this one"),
-            .flag("--if-absent", "only if there is no such value yet"),
+            .value("--if-revision", "REVISION", "write only if the key has this revision"),
+            .value("--expect", "VALUE", "write only if the key has this value"),
+            .flag("--if-absent", "write only if the key does not exist"),
             .value(
                 "--about",
                 "SUBJECT",
-                "conflicts ack: value (default), activity, ending or session"
+                "conflicts ack: value (default), activity, ending or session",
+                choices: ["value", "activity", "ending", "session"]
             ),
             .flag(
                 "--local",
-                "get, list, conflicts: this node's own state, without asking the leader"
+                "read this node's copy without contacting the leader"
             ),
-            .value("--session", "NAME", "values of another session (default: room)"),
+            .flag("--no-newline", "get: do not add a newline after the value"),
+            .value("--session", "NAME", "use another session's values (default: room)"),
             jsonOption,
         ],
         body: ValuesCommand.run
     ),
     CommandSpecification(
         name: "adopt",
-        summary: "make this side of a split the room, when the others are gone for good",
+        summary: "make this side of a partition the primary side",
         discussion: [
-            "For a side that is not the primary one, or that is suspended because the room follows the "
-                + "majority. If the others come back after all, both sides are merged and theirs wins: "
-                + "'huddle values conflicts' lists what could not be joined."
+            "Use this when the missing members will not return, and this side is not "
+                + "primary or is suspended for lack of a majority. If they do return, the sides "
+                + "merge and theirs takes precedence; 'huddle values conflicts' lists the "
+                + "conflicts."
         ],
         options: [jsonOption],
         body: AdoptCommand.run
     ),
     CommandSpecification(
         name: "leave",
-        summary: "leave the room for good; the node stays up",
+        summary: "leave the room permanently; the node keeps running",
         options: [jsonOption],
         body: LeaveCommand.run
     ),
     CommandSpecification(
         name: "down",
-        summary: "stop the node; it resumes its room at the next 'up'",
+        summary: "stop the node; 'huddle up' resumes its room",
         options: [jsonOption],
         body: DownCommand.run
     ),
     CommandSpecification(
         name: "fault",
         operands: "set|clear|list [TEXT]",
-        summary: "impair the running node's own links",
+        summary: "inject loss, delay or partitions into the running node",
         discussion: [
-            "TEXT is a list of words: loss 5%, loss_burst 3, delay 20ms, rtt 40ms, jitter 5ms, duplicate "
-                + "1%, reorder 2%, corrupt 1%, rate 10Mbit/s, queue 25pkt, mtu 1280B, down. Without --to "
-                + "it holds for every link; --cut makes the given peers unreachable in both directions. "
-                + "A peer is a name, a fingerprint or its beginning, an address, or a port."
+            "TEXT combines these settings, separated by spaces: loss 5%, loss_burst 3, "
+                + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
+                + "10Mbit/s, queue 25pkt, mtu 1280B, down. They affect outgoing packets only, to "
+                + "all peers unless --to is given.",
+            "PEER is a name, a fingerprint or its prefix, an address, or a port.",
         ],
         examples: [
             "huddle fault set 'loss 5% delay 20ms'",
@@ -291,8 +314,8 @@ let commandTable: [CommandSpecification] = [
         operandCount: 1...2,
         verbs: ["set", "clear", "list"],
         options: [
-            .value("--to", "PEER", "only this address, port or fingerprint", repeatable: true),
-            .value("--cut", "PEER", "cut this address, port or fingerprint off", repeatable: true),
+            .value("--to", "PEER", "affect only packets to this peer", repeatable: true),
+            .value("--cut", "PEER", "drop all packets to and from this peer", repeatable: true),
             jsonOption,
         ],
         body: FaultCommand.run
@@ -300,11 +323,11 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "keys",
         operands: "[new|path|verify FINGERPRINT]",
-        summary: "this machine's fingerprint and key file",
+        summary: "show, create or verify identity keys",
         discussion: [
-            "Without a word it shows the fingerprint. 'new' makes the key file where there is none; "
-                + "it never replaces one. 'verify' compares the fingerprint of a peer, given in full, "
-                + "with the members of the room."
+            "Without arguments, prints this node's fingerprint. 'path' prints the location "
+                + "of the key file. 'new' creates the file, but never replaces one. 'verify' "
+                + "checks whether a full fingerprint belongs to a member of the room."
         ],
         operandCount: 0...14,
         verbs: ["new", "path", "verify"],
@@ -313,57 +336,106 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "sim",
-        operands: "--seeds A..B …",
-        summary: "deterministic fault injection; 'huddle sim --help' says more",
-        isOpaque: true,
-        body: { invocation in SimCommand.run(arguments: invocation.operands) }
+        summary: "run deterministic fault-injection simulations",
+        discussion: [
+            "Runs the protocol in virtual time and checks its invariants. The same seed "
+                + "always produces the same run. Choose one of --seeds, --replay, --scenario, "
+                + "--script, --explore and --figures.",
+            "The seed chooses the room size, policy and duration unless you set them. With "
+                + "'--layer consensus', --time covers the whole run including recovery, and "
+                + "defaults to 120s. '--shrink 0s' turns minimizing off.",
+            "Exits with 1 if an invariant or a scenario fails, and with 2 for an invalid "
+                + "file.",
+        ],
+        examples: [
+            "huddle sim --seeds 1..500",
+            "huddle sim --replay 42",
+            "huddle sim --scenario failover.txt",
+        ],
+        options: [
+            .value("--seeds", "A..B", "run seeds A to B, or a single seed"),
+            .value("--replay", "SEED", "run one seed and print every event"),
+            .value("--scenario", "FILE...", "run scenario files, or the .txt files in a folder"),
+            .value("--script", "FILE", "run the script that a failure printed; - reads stdin"),
+            .flag("--explore", "search all event orders in a room of 2 or 3 nodes"),
+            .flag("--figures", "measure failover, merge and join times"),
+            .value("--nodes", "N", "room size, 1 to 64 (default: chosen by the seed)"),
+            .value("--time", "TIME", "duration of the fault phase, such as 20s"),
+            .value(
+                "--policy",
+                "POLICY",
+                "available, majority, or survivor (majority with a 5s timeout)",
+                choices: ["available", "majority", "survivor"]
+            ),
+            .value(
+                "--layer",
+                "LAYER",
+                "engine, consensus or transport (default: engine)",
+                choices: ["engine", "consensus", "transport"]
+            ),
+            .value("--shrink", "TIME", "time limit for minimizing a failure (default: 60s)"),
+            .flag("--long", "with --scenario: include a folder's long scenarios"),
+            .flag("--rewrite", "with --scenario: update the recorded transcripts"),
+            .value("--depth", "N", "with --explore: search depth, 1 to 40 (default: 12)"),
+            .value("--states", "N", "with --explore: state limit (default: 1000000)"),
+            .value("--trials", "N", "with --figures: trials per figure (default: 1000)"),
+            .value("--jobs", "N", "number of threads (default: one per core)"),
+            .flag("--first", "stop at the first failure"),
+            .flag("--json", "with --seeds or --figures: print JSON, one object per line"),
+        ],
+        isOfNode: false,
+        allowsOverrides: true,
+        body: SimCommand.run
     ),
     CommandSpecification(
         name: "bench",
-        operands: "WHAT",
-        summary: "measure failover, the codec, activities, or the lanes of the transport",
+        operands: "BENCHMARK",
+        summary: "run a benchmark",
         discussion: [
-            "failover: starts nodes on loopback, each a process with a home of its own, kills the leader "
-                + "with SIGKILL, times the next write that a survivor accepts, starts the dead node again, "
-                + "and so on. No process is left, however it ends.",
-            "The distance of Kolmogorov and Smirnov is 0 if processes and simulator agree, 1 if they "
-                + "have nothing in common.",
-            "coding: times the message codec beside JSON on the same values; best of several rounds.",
-            "activities: times GroupActivities between two nodes on loopback, beside the lanes below it.",
-            "bulk, messages, fast, ping: the lanes between two nodes on loopback, beside what plain UDP does in "
-                + "the same run.",
-            "thin, lossy: a thin stream and a bulk transfer over links that lose packets, in virtual time; the "
-                + "same everywhere.",
-            "grid: the congestion controller on 160 links, among its own and beside CUBIC, in virtual time; "
-                + "takes minutes.",
-            "handshake, memory, fanout: ends of the transport on loopback: the time to the first byte, what "
-                + "an end of a connection holds, one message to 2, 8, 32 and 63 peers.",
-            "tcp: a bulk transfer over a slow link of 20 ms made of network namespaces, alone, beside TCP CUBIC, "
-                + "and while the link becomes ten times slower; needs root or 'unshare -Urn', ip and tc.",
-            "soak: 64 connections over loopback while some leave and others come; checks that every message "
-                + "arrives once and in order, and prints what that costs in memory.",
-            "playback: two to five 'huddle watch' without a window, each with an mpv of its own, and a meter that "
-                + "only looks at the players; needs mpv and ffmpeg.",
+            "failover: repeatedly kills the leader of a room of processes with SIGKILL, and "
+                + "measures the time to the next accepted write. The Kolmogorov-Smirnov distance "
+                + "compares the result with the simulator: 0 is identical, 1 is disjoint.",
+            "coding: the message codec, compared with JSON; best of several rounds.",
+            "activities: GroupActivities on loopback, compared with the raw lanes.",
+            "bulk, messages, fast, ping: throughput and round-trip time between two nodes "
+                + "on loopback, compared with plain UDP in the same run.",
+            "thin, lossy: latency of a low-rate stream and bulk throughput under loss, on "
+                + "simulated links; lossy also measures loopback.",
+            "grid: congestion control on 160 simulated links, alone and with competing "
+                + "flows. Takes several minutes.",
+            "handshake, memory, fanout: time to the first byte, memory per connection, and "
+                + "the cost of sending to 2, 8, 32 and 63 peers.",
+            "tcp: bulk transfer over a rate-limited 20 ms link between network namespaces: "
+                + "alone, against TCP CUBIC, and after a tenfold drop in rate. Needs ip, tc, and "
+                + "root or 'unshare -Urn'.",
+            "soak: 64 loopback connections that are continually replaced. Checks that every "
+                + "message arrives once and in order, and reports memory use.",
+            "playback: synchronization of two to five headless viewers, measured at their "
+                + "players. Needs mpv and ffmpeg.",
         ],
         examples: ["huddle bench failover --nodes 3,5 --trials 100", "huddle bench coding --json"],
         operandCount: 1...1,
         verbs: BenchCommand.verbs,
         options: [
-            .value("--nodes", "N,N", "sizes of the room (default: 3,5,16); playback: viewers (3)"),
+            .value(
+                "--nodes",
+                "N,N",
+                "failover: room sizes (default: 3,5,16); playback: viewers (3)"
+            ),
             .value(
                 "--trials",
                 "T",
-                "how often the leader is killed (default: 20); playback: starts (10)"
+                "number of trials (default: failover 20, playback 10)"
             ),
-            .value("--loss", "P", "percent of the datagrams that are lost (default: 0)"),
-            .flag("--keep", "keep the nodes' folder, for reading their logs"),
+            .value("--loss", "P", "packet loss in percent (default: 0)"),
+            .flag("--keep", "keep the nodes' temporary folder and logs"),
             .value(
                 "--seconds",
                 "S",
-                "how long it sends (default: 3; tcp 20 a figure, soak 600, playback 20)"
+                "duration (default: 3; tcp 20 per figure, soak 600, playback 20)"
             ),
-            .value("--rate", "M", "of tcp: Mbit/s of the link (default: 100, then 10)"),
-            .flag("--journal", "of activities: an attachment of 100 MB"),
+            .value("--rate", "M", "tcp: link rate in Mbit/s (default: 100, then 10)"),
+            .flag("--journal", "activities: transfer a 100 MB attachment"),
             jsonOption,
         ],
         isOfNode: false,
@@ -372,8 +444,16 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "help",
         operands: "[COMMAND]",
-        summary: "this text, or a command's",
+        summary: "list the commands, or describe one",
         operandCount: 0...1,
+        options: [
+            .value(
+                "--format",
+                "FORMAT",
+                "print the reference (man, markdown) or completions (bash, zsh, fish)",
+                choices: HelpCommand.formats.keys.sorted()
+            )
+        ],
         isOfNode: false,
         body: HelpCommand.run
     ),

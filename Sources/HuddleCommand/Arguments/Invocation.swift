@@ -1,3 +1,5 @@
+import MeshFaults
+
 /// A command line that was read without a mistake.
 struct Invocation: Sendable {
     /// The command it names.
@@ -47,6 +49,27 @@ struct Invocation: Sendable {
         return number
     }
 
+    /// The option's value as a time with a unit, or `nil` if it was not given.
+    func duration(_ name: String) throws(Failure) -> Duration? {
+        guard let text = value(name) else { return nil }
+        do {
+            return try FaultUnits.time(text, name)
+        } catch {
+            throw .usage(error.description, command: command.name)
+        }
+    }
+
+    /// The meaning of an option with a fixed set of values, or `nil` if it was not given.
+    func choice<T>(_ name: String, _ meaning: (String) -> T?) throws(Failure) -> T? {
+        guard let text = value(name) else { return nil }
+        if let result = meaning(text) { return result }
+        let choices = command.options.first { $0.name == name }?.choices ?? []
+        throw .usage(
+            "\(name) takes one of \(choices.joined(separator: ", ")), not '\(text)'",
+            command: command.name
+        )
+    }
+
     /// Whether the answer is wanted as JSON.
     var wantsJSON: Bool { has("--json") }
 }
@@ -61,10 +84,6 @@ extension Invocation {
         for command: CommandSpecification
     ) throws(Failure) -> Invocation {
         var invocation = Invocation(command: command)
-        guard !command.isOpaque else {
-            invocation.operands = words
-            return invocation
-        }
         var rest = words[...]
         while let word = rest.popFirst() {
             if word == "--" {
@@ -86,16 +105,16 @@ extension Invocation {
         let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         let name = parts[0] == "-h" ? "--help" : String(parts[0])
         guard let option = command.allOptions.first(where: { $0.name == name }) else {
-            let known = command.allOptions.filter { !$0.isHidden }.map(\.name)
+            let known = command.visibleOptions.map(\.name)
             throw .usage(
                 "'huddle \(command.name)' has no option '\(name)'",
                 hint: suggestion(for: name, among: known).map { "did you mean '\($0)'?" }
                     ?? (command.operandCount.upperBound > 0
-                        ? "what begins with a hyphen and is no option stands behind '--'" : nil),
+                        ? "put '--' before an argument that starts with a hyphen" : nil),
                 command: command.name
             )
         }
-        guard option.isRepeatable || !has(name) else {
+        guard option.isRepeatable || command.allowsOverrides || !has(name) else {
             throw .usage("'\(name)' was given twice", command: command.name)
         }
         guard let placeholder = option.value else {
@@ -111,15 +130,18 @@ extension Invocation {
         } else {
             throw .usage("'\(name)' needs a value: \(name) \(placeholder)", command: command.name)
         }
+        while option.isVariadic, rest.first?.hasPrefix("-") == false {
+            add(option, rest.removeFirst())
+        }
     }
 
     private func checkOperands() throws(Failure) {
         if let verb = operands.first, !command.verbs.isEmpty, !command.verbs.contains(verb) {
             let near = suggestion(for: verb, among: command.verbs)
             throw .usage(
-                "'huddle \(command.name)' has no '\(verb)'",
+                "'huddle \(command.name)' has no subcommand '\(verb)'",
                 hint: near.map { "did you mean 'huddle \(command.name) \($0)'?" }
-                    ?? "it has: \(command.verbs.joined(separator: ", "))",
+                    ?? "choose one of: \(command.verbs.joined(separator: ", "))",
                 command: command.name
             )
         }
@@ -132,9 +154,9 @@ extension Invocation {
         guard operands.count <= command.operandCount.upperBound else {
             let first = operands[command.operandCount.upperBound]
             let most = command.operandCount.upperBound
-            let limit = command.operands.hasSuffix("...") ? "\(most) at most" : "nothing more"
+            let limit = command.operands.hasSuffix("...") ? "at most \(most)" : "no more"
             throw .usage(
-                "'huddle \(command.name)' takes \(limit): '\(first)'",
+                "'huddle \(command.name)' takes \(limit) arguments: '\(first)'",
                 hint: command.name == "chat" ? "put the text in quotation marks" : nil,
                 command: command.name
             )

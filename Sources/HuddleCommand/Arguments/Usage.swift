@@ -3,19 +3,28 @@ enum Usage {
     /// The version that `--version` and the control socket tell.
     static let version = "0.2.0"
 
+    static let tagline = "an encrypted peer-to-peer UDP session mesh"
+
+    /// What applies to all commands.
+    static let conventions =
+        "'huddle up' starts a node, and most other commands control that node. Results go to "
+        + "standard output and diagnostics to standard error. 'huddle COMMAND --help' describes "
+        + "a command, and 'huddle --version' prints the version."
+
     /// What `huddle help` prints.
     static func overview(_ commands: [CommandSpecification]) -> String {
-        let lines = commands.map { ([$0.name, $0.operands].joined(separator: " "), $0.summary) }
+        let lines = commands.map { ($0.name, $0.summary) }
         return """
-            Huddle: nearby machines, one shared session; no server, no account.
+            Huddle: \(tagline).
 
-            usage: huddle COMMAND [OPTION…]
+            usage: huddle COMMAND [OPTION...]
 
             \(table(lines))
 
-            'huddle COMMAND --help' says more about one; 'huddle --version' tells the version.
-            Data goes to stdout, the log to stderr; --json on every command that reports.
-            exit: 0 ok, 1 failure, 2 usage, 3 expectation failed, 4 nobody answered, 77 cannot run here
+            \(wrapped(conventions))
+
+            exit status: 0 success, 1 failure, 2 usage error, 3 expectation failed,
+                         4 no response, 77 unsupported on this machine
             """
     }
 
@@ -25,21 +34,21 @@ enum Usage {
             return """
                 A node is running here. Next:
 
-                  huddle status            who is here, who leads
-                  huddle invite            a short code for one guest
-                  huddle chat              talk
+                  huddle status            show the room and its members
+                  huddle invite            create an invitation code
+                  huddle chat              chat with the room
                   huddle down              stop the node
 
                 'huddle help' lists all commands.
                 """
         }
         return """
-            Huddle: nearby machines, one shared session; no server, no account.
+            Huddle: \(tagline).
 
-              huddle demo              the whole story on this machine, in 12 seconds
-              huddle up --detach       start your node; it makes a room, or resumes the last one
-              huddle invite            a short code for one guest
-              huddle join CODE         enter a room with the code you were told
+              huddle demo              run a five-node demonstration on this machine
+              huddle up --detach       start a node in the background
+              huddle invite            create an invitation code
+              huddle join CODE         join a room with an invitation code
 
             'huddle help' lists all commands.
             """
@@ -47,18 +56,8 @@ enum Usage {
 
     /// What `huddle COMMAND --help` prints.
     static func help(_ command: CommandSpecification) -> String {
-        let visible = command.allOptions.filter { !$0.isHidden }
-        var head = "usage: huddle \(command.name)"
-        if !command.operands.isEmpty { head += " \(command.operands)" }
-        if !command.isOpaque { head += " [OPTION…]" }
-        var parts = [command.summary.prefix(1).uppercased() + command.summary.dropFirst() + "."]
-        parts.append(head)
-        if !command.isOpaque {
-            let lines = visible.map { option in
-                ([option.name, option.value ?? ""].joined(separator: " "), option.summary)
-            }
-            parts.append("options:\n" + table(lines))
-        }
+        var parts = [command.abstract, "usage: \(command.synopsis)"]
+        parts.append("options:\n" + table(command.visibleOptions.map { ($0.synopsis, $0.summary) }))
         parts += command.discussion.map(wrapped)
         if !command.examples.isEmpty {
             parts.append("examples:\n" + command.examples.map { "  \($0)" }.joined(separator: "\n"))

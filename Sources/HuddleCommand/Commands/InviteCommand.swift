@@ -10,12 +10,12 @@ enum InviteCommand {
             if invocation.wantsJSON {
                 Terminal.print(JSON.object([]).description)
             } else {
-                Terminal.print("no invitation is open any more")
+                Terminal.print("all invitations are closed")
             }
             return ExitCode.success
         }
         guard !(invocation.has("--code") && invocation.has("--link")) else {
-            throw .usage("--code and --link exclude each other", command: "invite")
+            throw .usage("--code and --link cannot be used together", command: "invite")
         }
         let waits = invocation.has("--wait")
         if waits { _ = try client.ask("subscribe", [.text("topic", "invites")]) }
@@ -30,17 +30,18 @@ enum InviteCommand {
             Terminal.print(code)
         } else {
             let minutes = ((answer["secondsLeft"]?.whole ?? 600) + 59) / 60
-            Terminal.print("On the other machine, within \(minutes) minutes:")
+            Terminal.print("Run this on the other machine within \(minutes) minutes:")
             Terminal.print()
             Terminal.print("    huddle join \(Style.bold(code))")
             Terminal.print()
-            Terminal.print("It admits one guest. The same with a link:")
+            Terminal.print("The invitation admits one guest, who can also use this link:")
             Terminal.print()
             // A shell takes '&' and '?' for its own.
             Terminal.print("    huddle join '\(link)'")
-            if Terminal.hasColor, let code = QRCode(encoding: link) {
+            if Terminal.hasColor, let code = QRCode(encoding: link), code.columns <= terminalWidth()
+            {
                 Terminal.print()
-                Terminal.print(code.halfBlocks)
+                Terminal.print(code.text)
             }
         }
         guard waits else { return ExitCode.success }
@@ -60,13 +61,13 @@ enum InviteCommand {
             else { continue }
             if asJSON { Terminal.print(event.description) }
             if event["event"]?.text == "inviteUsed" {
-                if !asJSON { Terminal.print("\(Style.green("✓")) \(event.shown("name")) came in") }
+                if !asJSON { Terminal.print("\(Style.green("✓")) \(event.shown("name")) joined") }
                 return ExitCode.success
             }
             throw Failure(
                 "inviteBurned",
                 event.shown("reason"),
-                hint: "'huddle invite' makes a new one"
+                hint: "run 'huddle invite' for a new invitation"
             )
         }
     }

@@ -7,8 +7,11 @@ import Synchronization
 enum Terminal {
     /// Whether stdout takes colours: a terminal, `NO_COLOR` unset, not dumb.
     static let hasColor =
-        isatty(1) == 1 && environment("NO_COLOR") == nil
+        isScreen && environment("NO_COLOR") == nil
         && environment("TERM") != "dumb"
+
+    /// Whether stdout is a terminal.
+    static let isScreen = isatty(1) == 1
 
     /// Whether stdin is a terminal.
     static let isInteractive = isatty(0) == 1
@@ -17,8 +20,11 @@ enum Terminal {
     static func print(_ line: String = "") { show(line + "\n") }
 
     /// Writes text without a newline to stdout at once.
-    static func show(_ text: String) {
-        let failure = writeAll(text.utf8, to: 1)
+    static func show(_ text: String) { write(text.utf8) }
+
+    /// Writes bytes to stdout unchanged.
+    static func write(_ bytes: some Collection<UInt8>) {
+        let failure = writeAll(bytes, to: 1)
         guard failure != 0, refusal.exchange(failure, ordering: .relaxed) == 0 else { return }
         // Whoever read it is gone: a command that would go on for ever ends.
         if failure == EPIPE { Signals.note(SIGPIPE) }
@@ -67,21 +73,24 @@ enum Style: String {
 }
 
 extension String {
-    /// The text without what could move a terminal's cursor or turn its direction.
+    /// The text on one line, with control characters and direction overrides escaped.
     ///
-    /// Names and messages of others pass through here before a terminal sees them (`10-security.md` §9).
-    var printable: String {
-        String(
-            String.UnicodeScalarView(
-                unicodeScalars.map { scalar in
-                    switch scalar.properties.generalCategory {
-                    case .control, .format, .lineSeparator, .paragraphSeparator, .surrogate:
-                        "\u{fffd}"
-                    default: scalar
-                    }
-                }
-            )
-        )
+    /// Text from peers passes through here before it reaches a terminal. Joiners and other format
+    /// characters stay, because many scripts and emoji need them.
+    var printable: String { escaped(keeping: []) }
+
+    /// Like ``printable``, but keeps tabs and newlines.
+    var printableLines: String { escaped(keeping: ["\t", "\n"]) }
+
+    private func escaped(keeping kept: [Unicode.Scalar]) -> String {
+        unicodeScalars.reduce(into: "") { text, scalar in
+            switch scalar.value {
+            case 0..<0x20 where !kept.contains(scalar), 0x7f...0x9f, 0x2028...0x202e,
+                0x2066...0x206f:
+                text += scalar.escaped(asASCII: true)
+            default: text.unicodeScalars.append(scalar)
+            }
+        }
     }
 
     /// The text with spaces behind it up to `width` columns.

@@ -1,0 +1,42 @@
+import Foundation
+import Huddle
+import Testing
+
+extension Home {
+    /// Starts a bash script in this home, with the program under test on the `PATH`.
+    func startShell(_ script: String) throws -> Program.Running {
+        let script = "cd; PATH=${0%/*}:$PATH\n\(script)"
+        // Children inherit the blocked signals of a test thread unless `env` resets them.
+        return try Program.start(
+            [],
+            home: self,
+            prefix: ["env", "--default-signal", "bash", "-ec", script]
+        )
+    }
+
+    /// Runs a bash script that must succeed, and returns its output.
+    @discardableResult
+    func shell(_ script: String) throws -> String {
+        let outcome = try startShell(script).finish()
+        try #require(outcome.code == 0, "\(script)\n\(outcome.errors)")
+        return outcome.output
+    }
+
+    /// Runs a command on a colour terminal and returns what the terminal received.
+    func terminal(_ command: String) throws -> String {
+        try shell("env -u NO_COLOR TERM=xterm script -qec '\(command)' /dev/null")
+            .replacing("\r\n", with: "\n")
+    }
+
+    /// Starts a node in the test process and joins the room of an invitation link.
+    func guest(of link: String) async throws -> Node {
+        var configuration = NodeConfiguration(
+            name: "guest",
+            places: Places(below: folder + "/guest")
+        )
+        configuration.reach = .loopback
+        let node = try await Node.start(configuration)
+        _ = try await node.join(Invitation(link.trimmingCharacters(in: .newlines)))
+        return node
+    }
+}
