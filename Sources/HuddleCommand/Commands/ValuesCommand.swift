@@ -22,6 +22,9 @@ enum ValuesCommand {
         if words.count > 1, !(1...Limits.keyBytes).contains(words[1].utf8.count) {
             throw .usage("a key must be 1 to \(Limits.keyBytes) bytes long", command: "values")
         }
+        guard verb != "set" || argumentsAreUTF8() else {
+            throw .usage("the key and the value must be valid UTF-8", command: "values")
+        }
         var members: [JSON.Member] = [.text("session", invocation.value("--session") ?? "room")]
         if words.count > 1 { members.append(.text("key", words[1])) }
         if words.count > 2 { members.append(.text("value", words[2])) }
@@ -42,13 +45,21 @@ enum ValuesCommand {
             return ExitCode.success
         }
         switch verb {
-        case "get": Terminal.print(answer.shown("value"))
+        case "get": show(answer, terminator: invocation.has("--no-newline") ? "" : "\n")
         case "list": list(answer)
         case "set":
             Terminal.print(Style.dim("revision ") + answer.shown("revision"))
         default: Terminal.print("deleted")
         }
         return ExitCode.success
+    }
+
+    /// Writes a value: escaped to a terminal, and byte for byte to anything else.
+    private static func show(_ answer: JSON, terminator: String) {
+        let text = answer["value"]?.text ?? ""
+        guard !Terminal.isScreen else { return Terminal.show(text.printableLines + terminator) }
+        let binary = answer["encoding"]?.text == "hex" ? bytes(hexadecimal: text) : nil
+        Terminal.write((binary ?? Array(text.utf8)) + terminator.utf8)
     }
 
     private static func expectation(

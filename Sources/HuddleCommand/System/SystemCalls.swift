@@ -129,6 +129,14 @@ func systemMessage(_ code: Int32) -> String {
     unsafe String(cString: strerror(code))
 }
 
+/// Whether `CommandLine.arguments` is exact; it replaces bytes that are not valid UTF-8.
+func argumentsAreUTF8() -> Bool {
+    (1..<Int(CommandLine.argc)).allSatisfy { index in
+        guard let argument = unsafe CommandLine.unsafeArgv[index] else { return true }
+        return unsafe String(validatingCString: argument) != nil
+    }
+}
+
 /// Overwrites this process's arguments behind the command's name, where others could read them.
 func overwriteArguments() {
     for index in 2..<max(2, Int(CommandLine.argc)) {
