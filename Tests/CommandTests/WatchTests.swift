@@ -17,7 +17,7 @@ private let canPlay = ["mpv", "ffmpeg"].allSatisfy {
 )
 struct WatchTests {
     /// One person before a player without a window.
-    private final class Viewer {
+    final class Viewer {
         let home: Home
         let process: Program.Running
         let socket: String
@@ -27,12 +27,13 @@ struct WatchTests {
             _ films: String...,
             join link: String? = nil,
             isJSON: Bool = true,
+            options: [String] = [],
             prefix: [String] = []
         ) throws {
             home = try Home()
             socket = home.folder + "/player"
             var words = ["watch"] + films + ["--headless", "--loopback", "--name", name]
-            words += ["--player-socket", socket]
+            words += ["--player-socket", socket] + options
             if let link { words += ["--join", link] }
             if isJSON { words.append("--json") }
             process = try Program.start(words, home: home, input: nil, prefix: prefix)

@@ -59,7 +59,8 @@ import Testing
                 "--hwdec=auto-safe", "--volume=70", "--pause=yes", "--hr-seek=yes",
                 "--keep-open=yes", "--force-window=yes", "--input-default-bindings=no", "--osc=no",
                 "--load-scripts=no", "--ytdl=no", "--resume-playback=no", "--loop-file=no",
-                "--load-unsafe-playlists=no", "--audio-pitch-correction=no", "--vo=null",
+                "--load-unsafe-playlists=no", "--audio-pitch-correction=no", "--tls-verify=yes",
+                "--vo=null",
                 "--ao=null", "--input-ipc-server=/tmp/a",
             ]
         )

@@ -89,7 +89,14 @@ extension PlayerCore {
                 return (file.id, file.card)
             }
         }
-        return (ItemID(prefix: url.absoluteString), ItemCard())
+        let redacted = RedactedURL(url.absoluteString)
+        // A query can both select the item and hold a token, so such a URL is shared as a hash.
+        if redacted.resource != redacted.text, let port = state.withLock(\.port),
+            let remote = try? await MediaItem(address: redacted.resource, in: port)
+        {
+            return (remote.id, ItemCard())
+        }
+        return (ItemID(prefix: redacted.text), ItemCard())
     }
 
     // MARK: The session

@@ -71,7 +71,7 @@ extension PlayerError {
     /// Whether another item may do better.
     var isOfItem: Bool {
         switch self {
-        case .cannotPlay, .sourceRefused: true
+        case .cannotPlay, .untrustedCertificate, .sourceRefused: true
         default: false
         }
     }

@@ -30,6 +30,7 @@ struct WatchPlan {
         name = try RememberedName.chosen(invocation, try ControlSocketPath.places())
         invitation = try Self.invitation(invocation)
         player.isHeadless = invocation.has("--headless")
+        if invocation.has("--insecure") { player.verifiesCertificates = false }
         player.outsideSocket = invocation.value("--player-socket")
         settings.offset = try Self.seconds("--offset", invocation, upTo: 86_400)
         settings.outputLatency = try Self.seconds("--delay", invocation, upTo: 2)
@@ -49,7 +50,7 @@ struct WatchPlan {
     private static func check(_ target: String) throws(Failure) {
         do throws(MediaItemError) {
             if isAddress(target) {
-                _ = try MediaItem(address: target)
+                try MediaItem.check(address: target)
             } else {
                 try MediaItem.check(file: target)
             }

@@ -58,7 +58,11 @@ final class Watcher {
             do throws(MediaItemError) {
                 items.append(
                     WatchPlan.isAddress(target)
-                        ? try MediaItem(address: target)
+                        ? try await MediaItem(
+                            address: target,
+                            in: session.playback,
+                            isPrivate: plan.isPrivate
+                        )
                         : try await MediaItem(
                             file: target,
                             in: session.playback,

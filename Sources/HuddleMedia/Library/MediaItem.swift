@@ -8,6 +8,8 @@ package struct MediaItem: Hashable, Sendable {
     package let source: PlayerSource
     /// What people are shown.
     package let title: String
+    /// The name to compare with peers' copies; empty for a URL that has none.
+    let fileName: String
     /// What the session knows it by.
     package let id: ItemID
     /// What the others are told of this copy; its duration is known once a player has it.
@@ -37,9 +39,10 @@ package struct MediaItem: Hashable, Sendable {
         let name = (path as NSString).lastPathComponent
         source = PlayerSource(file: path)
         title = SafeText.clean(name, toBytes: ItemCard.titleBytes)
+        fileName = title
         isGrowing = changed.timeIntervalSinceNow > -10
         if isPrivate {
-            id = Self.identifier("private:\(UInt64.random(in: .min ... .max))")
+            id = Self.privateIdentifier()
             card = ItemCard()
         } else {
             id = Self.identifier("file:\(fingerprint)")
@@ -47,25 +50,41 @@ package struct MediaItem: Hashable, Sendable {
         }
     }
 
-    /// An address of the web.
+    /// An `http` or `https` URL.
     ///
-    /// - Throws: ``MediaItemError/refused(_:)`` for any other kind.
-    package init(address: String) throws(MediaItemError) {
-        do {
-            source = try PlayerSource(address: address)
-        } catch {
-            throw .refused(address)
-        }
-        title = SafeText.clean(address, toBytes: ItemCard.titleBytes)
-        guard let id = ItemID(address) else { throw .refused(address) }
-        self.id = id
-        card = ItemCard(title: title)
+    /// Peers get its file name and a keyed hash, or neither if `isPrivate` is set.
+    package init(
+        address: String,
+        in port: PlaybackPort,
+        isPrivate: Bool = false
+    ) async throws(MediaItemError) {
+        source = try Self.check(address: address)
+        let url = RedactedURL(address)
+        guard let hash = await port.fingerprint(of: Array(url.resource.utf8)) else { throw .noRoom }
+        title = SafeText.clean(url.text, toBytes: ItemCard.titleBytes)
+        fileName = SafeText.clean(url.fileName, toBytes: ItemCard.titleBytes)
+        id = isPrivate ? Self.privateIdentifier() : Self.identifier("url:\(hash)")
+        card = isPrivate ? ItemCard() : ItemCard(title: fileName)
         isGrowing = false
+    }
+
+    /// Returns the player's source for a URL, or throws if the URL is not supported.
+    @discardableResult
+    package static func check(address: String) throws(MediaItemError) -> PlayerSource {
+        do {
+            return try PlayerSource(address: address)
+        } catch {
+            throw .refused(RedactedURL(address).text)
+        }
     }
 
     /// Throws if a file cannot be played, as far as that shows without a player.
     package static func check(file path: String) throws(MediaItemError) {
         _ = try sample(path)
+    }
+
+    private static func privateIdentifier() -> ItemID {
+        identifier("private:\(UInt64.random(in: .min ... .max))")
     }
 
     private static func identifier(_ text: String) -> ItemID {

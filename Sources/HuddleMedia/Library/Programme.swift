@@ -28,10 +28,14 @@ package struct Programme: Sendable {
         // Who brought one film wants to see that one, whatever the others call it.
         if items.count == 1, state.playlist.count <= 1 { return 0 }
         func find(_ isMeant: (MediaItem, ItemCard) -> Bool) -> Int? {
-            items.firstIndex { item in cards.contains { isMeant(item, $0) } }
+            let matches = items.indices.filter { index in
+                cards.contains { isMeant(items[index], $0) }
+            }
+            // URLs often share a file name, such as index.m3u8.
+            return matches.first { $0 == place } ?? matches.first
         }
         return find { ItemMatch($0.card, $1) == .same }
-            ?? find { Self.folded($0.title) == Self.folded($1.title) }
+            ?? find { !$1.title.isEmpty && Self.folded($0.fileName) == Self.folded($1.title) }
             // Two lists of the same length are the same films in another cut.
             ?? place.flatMap { items.count == state.playlist.count ? $0 : nil }
     }

@@ -34,6 +34,10 @@ extension MPVPlayer {
             if progress == .shown { report(position: value, now) }
         case .end:
             if value.flag == true { changed("eof-reached", value, now) }
+        case .failure(let number, let reason):
+            guard source != nil, number >= entry, !pending.values.contains(.load) else { return }
+            if let certificateError { return fail(.untrustedCertificate(certificateError), now) }
+            fail(.cannotPlay(reason: SafeText.clean(reason, toBytes: 400)), now)
         }
     }
 
@@ -47,6 +51,7 @@ extension MPVPlayer {
         case .seek:
             // There is nothing to seek in, or not yet: the frame that is shown stays.
             if progress == .asked { progress = .shown }
+        case .failure: answered(purpose, .null, now)
         case .version, .position, .end: break
         }
     }
@@ -74,7 +79,13 @@ extension MPVPlayer {
                 !pending.values.contains(.load)
             else { return }
             let reason = fields["file_error"]?.text ?? "the source is unreadable"
-            fail(.cannotPlay(reason: SafeText.clean(reason, toBytes: 400)), now)
+            // mpv sends queued events before queued log messages.
+            ask(["client_name"], for: .failure(entry: number, reason: reason))
+        case "log-message":
+            guard let text = fields["text"]?.text, text.hasPrefix("tls: "),
+                text.lowercased().contains("certificate")
+            else { return }
+            certificateError = SafeText.clean(String(text.dropFirst(5)), toBytes: 200)
         case "client-message":
             let words = (fields["args"]?.elements ?? []).compactMap(\.text)
             guard words.count == 2, words[0] == "huddle", let key = PlayerKey(verb: words[1]) else {

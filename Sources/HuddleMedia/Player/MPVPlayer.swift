@@ -34,6 +34,8 @@ package actor MPVPlayer {
         case position
         /// Whether there is anything left to play.
         case end
+        /// A round trip after a failed load, during which the log messages with the cause arrive.
+        case failure(entry: Int64, reason: String)
     }
 
     /// What is asked about an item before it is reported.
@@ -85,6 +87,8 @@ package actor MPVPlayer {
     var facts: [Fact: JSON] = [:]
     /// Whether the restart came before the facts.
     var isRestartHeld = false
+    /// The certificate error that mpv logged for the current item, if any.
+    var certificateError: String?
     var isPaused = true
     /// Whether it has nothing to play, as was told.
     var isStalled = false
@@ -154,6 +158,7 @@ package actor MPVPlayer {
             throw .system("\(error)")
         }
         ask(["get_property", "mpv-version"], for: .version)
+        ask(["request_log_messages", "error"])
         for (number, property) in Self.observed.enumerated() {
             ask(["observe_property", .count(number + 1), .string(property)])
         }
@@ -309,6 +314,7 @@ package actor MPVPlayer {
         progress = .asked
         facts = [:]
         isRestartHeld = false
+        certificateError = nil
         // mpv's own readers follow a cue sheet from the web to files of this machine; FFmpeg's do not.
         ask(["set_property", "demuxer", source.isRemote ? "lavf" : ""])
         ask(["loadfile", .string(source.location)], for: .load)

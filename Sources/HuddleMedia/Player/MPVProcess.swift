@@ -14,9 +14,14 @@ enum MPVProcess {
         _ options: PlayerOptions,
         environment: [String: String]
     ) throws(PlayerError) -> (process: OwnedProcess, connection: UnixConnection) {
-        try start(
+        var arguments = options.arguments(descriptor: OwnedProcess.childDescriptor)
+        // GnuTLS, which Debian's mpv uses, does not read this variable itself.
+        if let file = environment["SSL_CERT_FILE"], !file.isEmpty {
+            arguments.append("--tls-ca-file=\(file)")
+        }
+        return try start(
             options.program,
-            options.arguments(descriptor: OwnedProcess.childDescriptor),
+            arguments,
             environment
         )
     }

@@ -8,6 +8,8 @@ package enum PlayerError: Error, Hashable, Sendable {
     case playerDied
     /// It cannot play the item, in its own words.
     case cannotPlay(reason: String)
+    /// The server's TLS certificate failed verification, with mpv's reason.
+    case untrustedCertificate(String)
     /// An address that no player may be given (``PlayerSource``).
     case sourceRefused(String)
     /// An option that is not one of ``PlayerOptions/allowed``.
@@ -30,6 +32,10 @@ extension PlayerError: CustomStringConvertible {
             "the player exited unexpectedly twice; check that the file plays in mpv directly"
         case .cannotPlay(let reason):
             "cannot play this item: \(reason)"
+        case .untrustedCertificate(let reason):
+            "the server's TLS certificate is not trusted (\(reason)); set SSL_CERT_FILE to its "
+                + "certificate authority, or skip verification with 'huddle watch --insecure' or "
+                + "HUDDLE_INSECURE_TLS=1"
         case .sourceRefused(let source):
             "cannot play \(source): only files that you specify and http or https URLs are allowed"
         case .optionRefused(let name):

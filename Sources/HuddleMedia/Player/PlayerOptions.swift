@@ -10,6 +10,9 @@ package struct PlayerOptions: Hashable, Sendable {
     package var outsideSocket: String?
     /// The program, a name that is looked for along `PATH` or a path.
     package var program = MPVProcess.program
+    /// Whether `https` servers must present a valid certificate.
+    package var verifiesCertificates =
+        ProcessInfo.processInfo.environment["HUDDLE_INSECURE_TLS"] != "1"
 
     /// Options of mpv's as the user wrote them, by name.
     package private(set) var look: [String: String] = [:]
@@ -64,7 +67,7 @@ package struct PlayerOptions: Hashable, Sendable {
             "--pause=yes", "--hr-seek=yes", "--keep-open=yes", "--force-window=yes",
             "--input-default-bindings=no", "--osc=no", "--load-scripts=no", "--ytdl=no",
             "--resume-playback=no", "--loop-file=no", "--load-unsafe-playlists=no",
-            "--audio-pitch-correction=no",
+            "--audio-pitch-correction=no", "--tls-verify=\(verifiesCertificates ? "yes" : "no")",
         ]
         if isHeadless { words += ["--vo=null", "--ao=null"] }
         if let outsideSocket { words.append("--input-ipc-server=\(outsideSocket)") }

@@ -32,7 +32,7 @@ package struct PlayerSource: Hashable, Sendable {
         guard scheme == "http" || scheme == "https", rest.hasPrefix("://"),
             let first = rest.dropFirst(3).first, first != "/", address.utf8.count <= 8192,
             address.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f && $0 != UInt8(ascii: "\\") })
-        else { throw .sourceRefused(SafeText.clean(address, toBytes: 80)) }
+        else { throw .sourceRefused(SafeText.clean(RedactedURL(address).text, toBytes: 80)) }
         location = address
         isRemote = true
     }
