@@ -1,3 +1,4 @@
+import MeshCrypto
 package import MeshSession
 public import MeshWire
 
@@ -104,7 +105,7 @@ extension JoinError: CustomStringConvertible {
         case .notFound: "no invitation with that code was found on this network"
         case .unconfirmed: "the code was not accepted: it is wrong, already used, or expired"
         case .incompatible(let theirs):
-            "the peer uses protocol version \(theirs); this node uses version 1"
+            "the peer uses protocol version \(theirs); this node uses version \(MessageType.version)"
         case .roomFull: "the room is full: the limit is \(Limits.members) members"
         case .unreachable(let address): "no response from \(address)"
         case .identityChanged(let name): "the identity key of '\(name)' has changed"

@@ -66,6 +66,7 @@ extension Node {
             case .quiet, .heard: break
             }
         case .merged(let report): tell(.merged(MergeSummary(report)))
+        case .versionMismatch(let mismatch): configuration.onVersionMismatch(mismatch)
         case .evidence(let against): tell(.equivocated(against))
         case .content(let node, let bytes): heard(.message(node, bytes))
         case .contentTaken(let node, let count): heard(.taken(node, count))
@@ -238,8 +239,8 @@ extension Node {
 
     private static func words(_ reason: BurnReason) -> String {
         switch reason {
-        case .guesses: "five wrong guesses: somebody is trying; the invitation is closed"
-        case .expired: "nobody came within ten minutes; the invitation is closed"
+        case .guesses: "the invitation was closed after five wrong guesses"
+        case .expired: "the invitation expired after ten minutes"
         }
     }
 }
@@ -254,7 +255,7 @@ extension Event {
             .settledInPart(let request), .sendOutcome(let request, _):
             request
         case .roomPhase, .roomRecord, .view, .room, .inviteUsed, .inviteBurned, .message, .content,
-            .contentTaken, .peer, .branchDiscarded, .evidence, .merged, .clock:
+            .contentTaken, .peer, .branchDiscarded, .evidence, .merged, .clock, .versionMismatch:
             nil
         }
     }

@@ -15,6 +15,18 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
     /// The version this code speaks.
     package static let version: UInt8 = 1
 
+    /// The type and protocol version of a handshake or discovery packet.
+    ///
+    /// In every version, these packets have at least 64 bytes and begin with those two fields.
+    package static func prefix(of datagram: RawSpan) -> (type: MessageType, version: UInt8)? {
+        var reader = ByteReader(datagram)
+        guard datagram.byteCount >= InviteProbe.byteCount,
+            let type = try? MessageType(rawValue: reader.read()), type != .data,
+            let version: UInt8 = try? reader.read()
+        else { return nil }
+        return (type, version)
+    }
+
     /// The exact length, nil for DATA.
     package var byteCount: Int? {
         switch self {

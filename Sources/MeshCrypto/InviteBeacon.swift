@@ -56,16 +56,6 @@ package struct InviteBeacon: Hashable, Sendable {
         }
     }
 
-    /// The version of a datagram of this kind: what a joiner reports if it is not ours.
-    package static func version(of datagram: RawSpan) -> UInt8? {
-        guard datagram.byteCount == byteCount else { return nil }
-        var reader = ByteReader(datagram)
-        guard let type: UInt8 = try? reader.read(), type == MessageType.inviteBeacon.rawValue else {
-            return nil
-        }
-        return try? reader.read()
-    }
-
     /// The datagram.
     package func encode() -> [UInt8] {
         var writer = ByteWriter(capacity: Self.byteCount)

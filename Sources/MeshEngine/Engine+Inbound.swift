@@ -10,6 +10,7 @@ extension Engine {
     /// Takes a datagram; what is neither of a handshake nor sealed is discovery's.
     mutating func receive(_ datagram: RawSpan, from source: SocketAddress, now: Instant) {
         guard let type = datagram.first else { return }
+        if type != MessageType.data.rawValue { checkVersion(of: datagram, from: source, now: now) }
         guard type & 0xf0 == 0x20 else {
             endpoint.receive(datagram, from: source, now: now)
             return
@@ -21,6 +22,28 @@ extension Engine {
             now: now
         ) {
             follow(hint, now: now)
+        }
+    }
+
+    /// Records a packet of another protocol version, which the parsers then reject.
+    private mutating func checkVersion(
+        of datagram: RawSpan,
+        from source: SocketAddress,
+        now: Instant
+    ) {
+        guard let (type, version) = MessageType.prefix(of: datagram), version != MessageType.version
+        else { return }
+        let mismatch = VersionMismatch(address: source, version: version)
+        if mismatches.record(mismatch, now: now) { events.append(.versionMismatch(mismatch)) }
+        // Without an open invitation, a node does not reveal itself to strangers.
+        if type == .hello || type == .first, !endpoint.openInvites.isEmpty {
+            mismatches.reply(to: source, now: now)
+        }
+        if case .searching(var attempt) = membership,
+            type == .inviteBeacon || attempt.triedAddresses.contains(source)
+        {
+            attempt.otherVersion = version
+            membership = .searching(attempt)
         }
     }
 

@@ -169,7 +169,7 @@ extension Engine {
         case .searching(let attempt) where attempt.deadline <= now:
             for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
             membership = .none
-            events.append(.joinFailed(attempt.request, attempt.failure))
+            events.append(.joinFailed(attempt.request, attempt.finalFailure))
             events.append(.roomPhase(.none))
         case .entering(let request, _, let deadline) where deadline <= now:
             forgetRoom(now: now)

@@ -35,6 +35,7 @@ package struct Engine: ~Copyable {
     var consensus: Consensus<RoomState>?
     var membership = Membership.none
     var discovery: Discovery
+    var mismatches = VersionMismatches()
     var contacts = Contacts()
     var lanes = SessionLanes()
     var contents = ContentLane()
@@ -112,7 +113,9 @@ package struct Engine: ~Copyable {
         // Building packets can end sends; what follows from that is drained at once.
         if endpoint.hasEvents { deadline = earliest(deadline, settle(now: now)) }
         discovery.poll(now: now, announcing: announcement, into: &outlets.batch)
+        mismatches.poll(now: now, into: &outlets.batch)
         events.drain(into: &outlets.events)
+        deadline = earliest(deadline, mismatches.deadline)
         deadline = earliest(deadline, discovery.deadline(announcing: announcement))
         deadline = earliest(deadline, lanes.deadline)
         // Outside a room nobody is dialed, so nothing is due.

@@ -14,6 +14,7 @@ package struct EngineStatus: Sendable {
     package var head: Position?
     package var links: [LinkStatus]
     package var relays: [RelayStatus]
+    package var versionMismatches: [VersionMismatch]
     package var openInvites: Int
     package var endpoint: EndpointStatistics
     package var lanes: LaneStatistics
@@ -62,6 +63,7 @@ extension Engine {
                     }
                 }
             } ?? [],
+            versionMismatches: mismatches.recent,
             openInvites: endpoint.openInvites.count,
             endpoint: endpoint.statistics,
             lanes: lanes.statistics,

@@ -55,6 +55,8 @@ package enum Event: Sendable {
 
     /// A pair with a node changed.
     case peer(NodeID, PeerChange)
+    /// The first packet of another protocol version arrived; emitted once per version.
+    case versionMismatch(VersionMismatch)
     /// This component lost a merge: these committed writes are not in the room's state any more.
     case branchDiscarded([DiscardedWrite])
     /// As leader the node signed two different histories; it is followed no more.

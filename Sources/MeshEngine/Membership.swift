@@ -51,6 +51,16 @@ struct JoinAttempt: Sendable {
     var triedAddresses: [SocketAddress] = []
     /// What the last failed dial says about the attempt.
     var failure: AdmissionFailure = .notFound
+    /// The protocol version of an incompatible inviter seen during the attempt.
+    var otherVersion: UInt8?
+
+    /// The failure to report; an answer from a compatible inviter takes precedence.
+    var finalFailure: AdmissionFailure {
+        guard let otherVersion, failure == .notFound || failure.isUnreachable else {
+            return failure
+        }
+        return .incompatible(theirs: otherVersion)
+    }
 
     /// Invites tried for one code (`10-security.md` §7).
     static let codeTries = 3

@@ -120,7 +120,7 @@ struct DiscoveryTests {
         var bytes = Self.invites[0].encode()
         bytes[1] = 9
         #expect(InviteBeacon.version(bytes: bytes) == 9)
-        #expect(InviteBeacon.version(bytes: [0x20] + fill(0, 63)) == nil)
+        #expect(InviteBeacon.version(bytes: [0x10] + fill(0, 63)) == nil)
         #expect(InviteBeacon.version(bytes: [0x21] + fill(0, 62)) == nil)
     }
 

@@ -80,7 +80,7 @@ extension RetryMessage {
 extension InviteBeacon {
     init(bytes: [UInt8]) throws(WireError) { self = try InviteBeacon(bytes.raw) }
 
-    static func version(bytes: [UInt8]) -> UInt8? { version(of: bytes.raw) }
+    static func version(bytes: [UInt8]) -> UInt8? { MessageType.prefix(of: bytes.raw)?.version }
 }
 
 extension InviteProbe {

@@ -41,6 +41,9 @@ final class EngineWorld {
     var loss = 0.0
     /// Whether a datagram from one node to another passes.
     var passes: (Int, Int) -> Bool = { _, _ in true }
+    var hasMulticast = true
+    /// Modifies each datagram in flight.
+    var alter: (inout [UInt8]) -> Void = { _ in }
 
     init(
         nodes count: Int,
@@ -77,20 +80,22 @@ final class EngineWorld {
     }
 
     /// Steps 4 and 5 of the loop.
-    private func drive(_ index: Int) {
+    func drive(_ index: Int) {
         let node = nodes[index]
         var outlets = Outlets()
         node.deadline = node.engine.poll(now: now, into: &outlets)
         node.events.append(contentsOf: outlets.events)
         for entry in outlets.batch.entries {
-            let bytes = outlets.batch.bytes(of: entry)
+            var bytes = outlets.batch.bytes(of: entry)
             wire.append(bytes)
+            alter(&bytes)
             switch entry.destination {
             case .address(let address):
                 if let to = nodes.firstIndex(where: { $0.address == address }) {
                     launch(bytes, from: index, to: to)
                 }
             case .discovery:
+                guard hasMulticast else { continue }
                 for to in nodes.indices where to != index { launch(bytes, from: index, to: to) }
             }
         }

@@ -21,6 +21,13 @@ enum StatusCommand {
                 + "\(node.shown("fingerprint").prefix(8))  UDP \(node["port"]?.whole ?? 0)  "
                 + "pid \(node["pid"]?.whole ?? 0)  up \(uptime(node))"
         ]
+        for peer in status["incompatible"]?.elements ?? [] {
+            lines.append(
+                "\(Style.yellow("warning")) \(peer.shown("address")) uses protocol version "
+                    + "\(peer["protocolVersion"]?.whole ?? 0); this node uses version "
+                    + "\(node["protocolVersion"]?.whole ?? 0)"
+            )
+        }
         guard let room = status["room"], room != .null else {
             lines.append(
                 "\(label("room"))none; run 'huddle join CODE', or 'huddle down' and 'huddle "

@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import MeshEngine
 import MeshFaults
 import MeshStore
 
@@ -30,6 +31,9 @@ enum UpCommand {
             name: try RememberedName.chosen(invocation, places),
             places: places
         )
+        configuration.onVersionMismatch = {
+            Terminal.log("\($0.address): \(JoinError.incompatible(theirs: Int($0.version)))")
+        }
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
         guard !(invocation.has("--room") && invocation.has("--no-room")) else {
@@ -51,14 +55,7 @@ enum UpCommand {
 
     /// The rule of a new room, as the options say.
     private static func policy(_ invocation: Invocation) throws(Failure) -> PartitionPolicy {
-        let survivor: Duration?
-        do {
-            survivor = try invocation.value("--survivor").map { text throws(FaultSyntaxError) in
-                try FaultUnits.time(text, "--survivor")
-            }
-        } catch {
-            throw .usage(error.description, command: "up")
-        }
+        let survivor = try invocation.duration("--survivor")
         guard !invocation.has("--policy") || invocation.has("--room") else {
             throw .usage("--policy applies only to a new room and requires --room", command: "up")
         }

@@ -20,6 +20,7 @@ extension ControlServer {
                     "port": .count(node.port),
                     "pid": .count(getpid()),
                     "version": .string(Usage.version),
+                    "protocolVersion": .count(MessageType.version),
                     "uptime": .count((now - started).components.seconds),
                 ]
             ),
@@ -30,6 +31,12 @@ extension ControlServer {
                 .array(await node.openSlots.map { .string($0 < 10 ? "0\($0)" : "\($0)") })
             ),
         ]
+        let incompatible: [JSON] = status.versionMismatches.map {
+            ["address": .string("\($0.address)"), "protocolVersion": .count($0.version)]
+        }
+        if !incompatible.isEmpty {
+            members.append(JSON.Member("incompatible", .array(incompatible)))
+        }
         if await node.faults.isImpaired {
             members.append(JSON.Member("faults", .object(await listFaults())))
         }

@@ -45,7 +45,7 @@ extension EngineRun {
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
         case .view, .inviteUsed, .inviteBurned, .accepted, .settledInPart, .content, .contentTaken,
-            .peer, .clock:
+            .peer, .clock, .versionMismatch:
             break
         }
     }

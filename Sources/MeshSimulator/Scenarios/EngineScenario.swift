@@ -154,7 +154,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             told[life.node].append((world.time, "discarded"))
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
             .accepted, .settledInPart, .sendOutcome, .message, .content, .contentTaken, .peer,
-            .clock:
+            .clock, .versionMismatch:
             break
         }
     }
