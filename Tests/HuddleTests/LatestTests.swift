@@ -55,8 +55,10 @@ struct LatestTests {
         try await yours.join()
         let cursor = mine.latest("cursor")
         for step in 1...300 { try await cursor.set([UInt8(step & 255), UInt8(step >> 8)]) }
-        for await change in await yours.latest("cursor").changes()
-        where change.value == [UInt8(300 & 255), UInt8(300 >> 8)] { break }
+        let last = [UInt8(300 & 255), UInt8(300 >> 8)]
+        let change = await yours.latest("cursor").changes().first { $0.value == last }
+        #expect(change?.participant.node == anna.id)
+        #expect(await yours.latest("cursor").all.map(\.value) == [last])
         await anna.stop()
         await ben.stop()
     }

@@ -27,12 +27,19 @@ import Testing
     {
         // The compiler refuses what the manifest does not name; so the manifest must not name more.
         let manifest = SourceTree.text("Package.swift")
-        for (module, allowed) in Layers.imports.sorted(by: { $0.key < $1.key }) {
-            guard let start = manifest.firstRange(of: "layer(\"\(module)\"")?.upperBound,
-                let end = manifest[start...].firstRange(of: ")")?.lowerBound
-            else { continue }
-            let names = manifest[start..<end].matches(of: /"(\w+)"/).map { String($0.1) }
-            #expect(Set(names).isSubset(of: allowed), "\(module) depends on \(names)")
+        let declaration =
+            /(?:layer\(|(?:[tT]arget|systemLibrary)\(\s*name:)\s*"(\w+)"(?:,\s*(?:dependencies:\s*)?\[([^\]]*)\])?/
+        var declared: [String: Set<String>] = [:]
+        for target in manifest.matches(of: declaration) {
+            let isExample = !SourceTree.paths(under: "Sources/Examples/\(target.1)") { _ in true }
+                .isEmpty
+            let names = (target.2 ?? "").matches(of: /"(\w+)"/).map { String($0.1) }
+            declared[isExample ? "Examples" : String(target.1), default: []].formUnion(names)
+        }
+        for (module, allowed) in Layers.imports {
+            let names = try #require(declared[module], "\(module) is not in the manifest")
+            #expect(names.isEmpty == allowed.isEmpty, "\(module): no dependencies were found")
+            #expect(names.isSubset(of: allowed), "\(module) depends on \(names)")
         }
     }
 
