@@ -7,21 +7,17 @@ let language: [SwiftSetting] = [
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
-let strictness: [SwiftSetting] =
-    Context.environment["HUDDLE_STRICT"] == nil ? [] : [.treatAllWarnings(as: .error)]
 
 /// The language settings every target shares.
-///
-/// `HUDDLE_STRICT=1` turns warnings into errors: `Tools/check` and CI set it.
 let common: [SwiftSetting] =
     language + [
         .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
         .enableExperimentalFeature("Lifetimes"),
-    ] + strictness
+    ]
 
 /// What AVFoundation has of them: where `async` functions stay with their caller, a class on the main actor
 /// could not write one for a protocol's requirement as it does on Apple's systems.
-let classic = language + strictness
+let classic = language
 
 /// The settings of the sources; tests leave strict memory safety out, since there
 /// `array.span.bytes` counts as unsafe.
@@ -72,7 +68,7 @@ let package = Package(
         .executable(name: "huddle", targets: ["HuddleCommand"]),
     ],
     targets: [
-        // C: the two foreign libraries.
+        // C libraries.
         .systemLibrary(
             name: "CSodium",
             pkgConfig: "libsodium",
@@ -185,7 +181,12 @@ let package = Package(
         tests("MeshWireTests", ["MeshWire"]),
         tests("MeshCryptoTests", ["MeshCrypto", "MeshWire"]),
         tests("MeshTransportTests", ["MeshTransport", "MeshCrypto", "MeshFaults", "MeshWire"]),
-        tests("MeshConsensusTests", ["MeshConsensus", "MeshWire"]),
+        // Optimized, unlike other tests: its own cluster simulation runs hundreds of seeds.
+        .testTarget(
+            name: "MeshConsensusTests",
+            dependencies: ["MeshConsensus", "MeshWire", "TestSupport"],
+            swiftSettings: common
+        ),
         tests("MeshSessionTests", ["MeshSession", "MeshConsensus", "MeshWire"]),
         tests("MeshContentTests", ["MeshContent", "MeshWire"]),
         tests("MeshPlaybackTests", ["MeshPlayback", "MeshSimulator", "MeshSession", "MeshWire"]),
@@ -271,3 +272,33 @@ let package = Package(
         tests("TidyTests", []),
     ]
 )
+
+// HUDDLE_STRICT=1 turns warnings into errors.
+if Context.environment["HUDDLE_STRICT"] != nil {
+    for target in package.targets where target.type != .system {
+        target.swiftSettings = (target.swiftSettings ?? []) + [.treatAllWarnings(as: .error)]
+    }
+}
+
+// HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where
+// tests and simulations spend their time.
+if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
+    for target in package.targets where target.type != .system && !target.name.hasPrefix("Mesh") {
+        guard target.name != "MessageCoding" else { continue }
+        target.swiftSettings = (target.swiftSettings ?? []) + [.unsafeFlags(["-Onone"])]
+    }
+}
+
+// SwiftPM links all tests into one executable, so `swift test --filter` builds the whole package.
+// HUDDLE_TEST_TARGETS=A,B reduces the package to those targets and their dependencies.
+if let selection = Context.environment["HUDDLE_TEST_TARGETS"], !selection.isEmpty {
+    var needed: Set<String> = []
+    var pending: [String] = selection.split(separator: ",").map(String.init)
+    while let name = pending.popLast() {
+        guard needed.insert(name).inserted else { continue }
+        let dependencies = package.targets.first { $0.name == name }?.dependencies ?? []
+        for case .byNameItem(let dependency, _) in dependencies { pending.append(dependency) }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products.removeAll { $0.name != "huddle" || !needed.contains("HuddleCommand") }
+}

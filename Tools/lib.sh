@@ -5,8 +5,11 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
-needed_packages=(libsodium-dev pkg-config)
-test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl)
+needed_packages=(libsodium-dev libqrencode-dev pkg-config)
+test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base)
+
+# The released commit: the baseline for API compatibility and for which files count as new.
+release=48e4a48
 
 say() { printf '%s\n' "$*" >&2; }
 
@@ -48,11 +51,16 @@ find_swift() {
 has_package() {
     case $1 in
     libsodium-dev) pkg-config --exists libsodium 2>/dev/null || [ -e /usr/include/sodium.h ] ;;
-    pkg-config) command -v pkg-config >/dev/null 2>&1 ;;
-    iproute2) command -v ip >/dev/null 2>&1 ;;
-    python3 | mpv | ffmpeg | playerctl) command -v "$1" >/dev/null 2>&1 ;;
-    dbus) command -v dbus-daemon >/dev/null 2>&1 ;;
-    esac
+    libqrencode-dev) pkg-config --exists libqrencode 2>/dev/null || [ -e /usr/include/qrencode.h ] ;;
+    iproute2) command -v ip ;;
+    dbus) command -v dbus-daemon ;;
+    zbar-tools) command -v zbarimg ;;
+    groff-base) command -v groff ;;
+    procps) command -v pgrep ;;
+    binutils) command -v strip ;;
+    dpkg-dev) command -v dpkg-shlibdeps ;;
+    *) command -v "$1" ;;
+    esac >/dev/null
 }
 
 # Installs Debian packages; fails, and says nothing, where that is not possible.
@@ -76,29 +84,39 @@ missing_of() {
     for package in "$@"; do has_package "$package" || printf '%s\n' "$package"; done
 }
 
+# Installs those of the named Debian packages that are missing, or exits with instructions.
+require() {
+    local missing
+    mapfile -t missing < <(missing_of "$@")
+    [ ${#missing[@]} -eq 0 ] && return
+    say "huddle: installing ${missing[*]} ..."
+    install_packages "${missing[@]}" && return
+    cannot "cannot install the required packages: ${missing[*]}" \
+        "On Debian or Ubuntu, run: sudo apt-get update && sudo apt-get install ${missing[*]}" \
+        "On other systems, install the equivalent packages. Then try again."
+}
+
+require_release() {
+    git cat-file -e "$release^{commit}" 2>/dev/null ||
+        cannot "this check needs commit $release." "In a shallow clone, run: git fetch --unshallow"
+}
+
+require_writable() {
+    mkdir -p "$1" 2>/dev/null && [ -w "$1" ] && return
+    say "huddle: cannot write to $1; choose another folder"
+    exit 1
+}
+
 # Makes the machine ready to build: Swift, and the libraries of Debian.
 prepare() {
     find_swift
-    local missing
-    mapfile -t missing < <(missing_of "${needed_packages[@]}")
-    [ ${#missing[@]} -eq 0 ] && return
-    say "huddle: installing ${missing[*]} ..."
-    install_packages "${missing[@]}"
-    mapfile -t missing < <(missing_of "${needed_packages[@]}")
-    [ ${#missing[@]} -eq 0 ] && return
-    if command -v apt-get >/dev/null 2>&1; then
-        cannot "${missing[*]}: missing, and could not be installed from here." \
-            "As root (or behind sudo) run this, then try again:" \
-            "  apt-get update && apt-get install -y ${missing[*]}"
-    fi
-    cannot "missing: libsodium with its headers, and pkg-config." \
-        "Install them with this system's package manager (libsodium-devel, libsodium or" \
-        "libsodium-dev; pkgconf or pkg-config), then try again."
+    require "${needed_packages[@]}"
 }
 
 # What some tests use beside that. Without it they are skipped and say so.
 prepare_tests() {
     prepare
+    require tini procps
     local missing
     mapfile -t missing < <(missing_of "${test_packages[@]}")
     if [ ${#missing[@]} -gt 0 ]; then
@@ -126,30 +144,42 @@ prepare_python() {
     export HUDDLE_PYTHON=$own/bin/python3
 }
 
-# The strict build: warnings are errors, and every module leaves its symbol graph,
-# internal names included: comments are for readers of the code.
-# The flag changes the manifest, so this build has a place of its own.
+# Flags of the optimized build that tests and checks use.
+test_flags=(-c release -debug-info-format none -Xswiftc -enable-testing)
+
+# That build with warnings as errors and symbol graphs for DocC, internal names included.
+# `HUDDLE_STRICT=1 Tools/test` shares it, so that CI compiles once.
 strict_path=.build-strict
 graphs=$root/$strict_path/documentation/graphs
+strict_flags=(-Xswiftc -emit-symbol-graph -Xswiftc -emit-symbol-graph-dir -Xswiftc "$graphs"
+    -Xswiftc -symbol-graph-minimum-access-level -Xswiftc internal
+    -Xswiftc -symbol-graph-skip-synthesized-members)
 strict_build() {
     mkdir -p "$graphs"
-    HUDDLE_STRICT=1 swift build --scratch-path $strict_path \
-        --explicit-target-dependency-import-check error \
-        -Xswiftc -emit-symbol-graph -Xswiftc -emit-symbol-graph-dir -Xswiftc "$graphs" \
-        -Xswiftc -symbol-graph-minimum-access-level -Xswiftc internal \
-        -Xswiftc -symbol-graph-skip-synthesized-members "$@"
+    HUDDLE_STRICT=1 HUDDLE_OPTIMIZE=core swift build --build-tests --scratch-path $strict_path \
+        "${test_flags[@]}" "${strict_flags[@]}"
 }
 
 # Builds the program, or takes the one that a tool lends, and sets `huddle` to its path.
 build_huddle() {
     huddle=${HUDDLE_PROGRAM:-$root/.build/release/huddle}
     [ -n "${HUDDLE_PROGRAM:-}" ] && return
-    local log=$logs/build-huddle.log
-    mkdir -p "$logs"
-    swift build -c release --product huddle >"$log" 2>&1 && return
-    causes_of "$log" | head -n 40 >&2
-    say "huddle: the build failed; the whole log is in $log"
-    exit 1
+    # The Swift runtime is linked statically, so the executable also runs on machines without Swift.
+    local flags=(--static-swift-stdlib) library
+    for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
+        flags+=(-Xlinker "-l$library")
+    done
+    [ -x "$huddle" ] || say "huddle: the first build takes five to ten minutes on two cores"
+    HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
+        swift build -c release --product huddle "${flags[@]}" >&2 || exit 1
+}
+
+# On a terminal, shows the latest line of a phase's output beside its name.
+show_progress() {
+    [ -t 1 ] || exec cat >/dev/null
+    local line
+    while read -r line; do printf '\r%-22s%s\e[K' "$1" "${line:0:56}"; done
+    printf '\r%-22s\e[K' "$1"
 }
 
 # phase NAME SECONDS COMMAND…: runs a command with a time limit, keeps its output, prints how it
@@ -163,18 +193,18 @@ phase() {
     mkdir -p "$logs"
     local log=$logs/${name// /-}.log
     printf '%-22s' "$name"
-    timeout --foreground -k 10 "$limit" "$@" >"$log" 2>&1 </dev/null
-    code=$?
+    Tools/supervise "$limit" "$@" 2>&1 </dev/null | tee "$log" | show_progress "$name"
+    code=${PIPESTATUS[0]}
     if [ $code -eq 0 ]; then
         printf 'ok      %4d s  %s\n' $((SECONDS - begin)) "$(summary_of "$log")"
         return 0
     fi
     [ $code -eq 130 ] && exit 130
     local why="exit $code"
-    [ $code -eq 124 ] && why="not done after $limit s"
+    [ $code -eq 124 ] && why="timed out after $limit s"
     printf 'FAILED  %4d s  %s\n' $((SECONDS - begin)) "$why"
     causes_of "$log" | head -n 60 | sed 's/^/    /'
-    printf '    the whole log: %s\n' "$log"
+    printf '    full log: %s\n' "$log"
     phases_failed+=("$name")
     return $code
 }

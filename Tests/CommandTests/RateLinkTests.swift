@@ -5,6 +5,8 @@ import Testing
 /// that `huddle bench tcp` and `soak` print where nobody else works.
 @Suite("The transport on real links — 20-transport.md §5.6", .serialized, .timeLimit(.minutes(4)))
 struct RateLinkTests {
+    private static let isLong = ProcessInfo.processInfo.environment["HUDDLE_LONG"] == "1"
+
     private struct Row: Decodable {
         var name: String
         var figure: Double
@@ -25,7 +27,10 @@ struct RateLinkTests {
         return Dictionary(uniqueKeysWithValues: rows.map { ($0.name, $0) })
     }
 
-    @Test("10 Mbit/s and 20 ms: the link is used, the queue short, and TCP CUBIC beside it lives")
+    @Test(
+        "10 Mbit/s and 20 ms: the link is used, the queue short, and TCP CUBIC beside it lives",
+        .enabled(if: isLong, "needs the fully optimized build of Tools/test --long")
+    )
     func link() throws {
         guard let rows = try rows("tcp", "--rate", "10", "--seconds", "4") else { return }
         #expect(rows.count == 6)
@@ -53,7 +58,10 @@ struct RateLinkTests {
         #expect(result.errors.contains("unshare -Urn"), "\(result.errors)")
     }
 
-    @Test("64 connections while peers come and go: nothing is lost, doubled or out of order")
+    @Test(
+        "64 connections while peers come and go: nothing is lost, doubled or out of order",
+        .enabled(if: isLong, "needs the fully optimized build of Tools/test --long")
+    )
     func soak() throws {
         let rows = try #require(try rows("soak", "--seconds", "10"))
         let made = try #require(rows["connections made"]?.figure)
