@@ -1,0 +1,20 @@
+# shellcheck shell=bash
+# The installed files, shared by Tools/install and Tools/package. Sourced, not run.
+
+# stage EXECUTABLE FOLDER PROGRAM: fills a prefix. PROGRAM is the path that systemd will start.
+stage() {
+    local executable=$1 folder=$2 program=$3 unit license
+    put() { install -D -m 644 /dev/stdin "$folder/share/$1"; }
+
+    install -D --strip "$executable" "$folder/bin/huddle"
+    "$executable" help --format man | gzip -9n | put man/man1/huddle.1.gz
+    "$executable" help --format bash | put bash-completion/completions/huddle
+    "$executable" help --format zsh | put zsh/site-functions/_huddle
+    "$executable" help --format fish | put fish/vendor_completions.d/huddle.fish
+    unit=$(<Tools/packaging/huddle.service)
+    printf '%s\n' "${unit/@PROGRAM@/"$program"}" | put systemd/user/huddle.service
+    install -D -m 644 -t "$folder/share/doc/huddle" Sources/Huddle/Huddle.docc/*.md
+    # The executable contains the Swift runtime.
+    license=$(dirname "$(readlink -f "$(command -v swift)")")/../share/swift/LICENSE.txt
+    if [ -f "$license" ]; then put doc/huddle/Swift-LICENSE.txt <"$license"; fi
+}
