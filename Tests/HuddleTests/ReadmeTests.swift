@@ -4,24 +4,28 @@ import Testing
 
 /// The README's program, compiled and run; the test beside it holds the two texts together.
 private enum Sample {
-    static func greet(_ places: Places) async throws {
-        let node = try await Node.start(NodeConfiguration(name: "ada", places: places))
-        let room = try await node.createRoom(named: "den")
-        let code = try await room.invite().code  // say it to a guest: `node.join(Invitation(code))`
-
-        let session = try await room.start("org.example.draw")
-        let strokes = await session.messages(on: "strokes")
-        let drawing = Task {
-            for await stroke in strokes { print("\(stroke.from): \(stroke.payload.count) bytes") }
+    /// Starts real nodes, restricted to loopback.
+    private enum Node {
+        static func start(_ configuration: NodeConfiguration) async throws -> Huddle.Node {
+            var configuration = configuration
+            configuration.reach = .loopback
+            return try await .start(configuration)
         }
+    }
 
-        try await session.send([1, 2, 3], on: "strokes")  // once, in order, to everybody who stays
-        try await session.sendFast([9], key: 1, latest: true)  // newest first; the last arrives
-        let revision = try await session.values.set("turn", to: Array("ada".utf8), if: .absent)
-        print("a room with code \(code) is at revision \(revision)")
+    static func greet(_ folder: String, print: (String) -> Void) async throws {
+        let ada = try await Node.start(.init(name: "ada", places: Places(below: "\(folder)/ada")))
+        let bob = try await Node.start(.init(name: "bob", places: Places(below: "\(folder)/bob")))
+        let room = try await ada.createRoom(named: "den")
+        let joined = try await bob.join(Invitation(room.invite().link))
 
-        drawing.cancel()
-        await node.stop()
+        let inbox = try await joined.standingSession("chat").messages()
+        try await room.standingSession("chat").send(Array("hello".utf8))
+        for await message in inbox.prefix(1) {
+            print("bob received: \(String(decoding: message.payload, as: UTF8.self))")
+        }
+        await bob.stop()
+        await ada.stop()
     }
 }
 
@@ -35,19 +39,21 @@ struct ReadmeTests {
         let folder = FileManager.default.temporaryDirectory
             .appending(path: "huddle-readme-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: folder) }
-        try await Sample.greet(Places(below: folder.path))
+        var output: [String] = []
+        try await Sample.greet(folder.path) { output.append($0) }
+        #expect(output == ["bob received: hello"])
     }
 
     @Test("its program is the one that was compiled")
     func isCompiled() throws {
         let readme = try String(contentsOf: Self.root.appending(path: "README.md"), encoding: .utf8)
         let source = try String(contentsOf: URL(filePath: #filePath), encoding: .utf8)
-        let block = try #require(readme.components(separatedBy: "```swift\n").dropFirst().first)
+        let block = try #require(readme.components(separatedBy: "```swift\n").last)
         let sample = try #require(block.components(separatedBy: "```").first)
-        let lines = sample.split(separator: "\n").filter { !$0.hasPrefix("import") }
+        let lines = sample.split(separator: "\n").filter { !$0.hasPrefix("let folder") }
         for line in lines {
             #expect(source.contains(line.trimmingCharacters(in: .whitespaces)), "\(line)")
         }
-        #expect(lines.count > 15)
+        #expect(lines.count > 10)
     }
 }
