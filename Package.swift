@@ -259,7 +259,10 @@ let package = Package(
         ),
         tests(
             "AVFoundationTests",
-            ["AVFoundation", "GroupActivities", "Combine", "HuddleTesting"]
+            [
+                "AVFoundation", "GroupActivities", "Combine", "HuddleTesting", "Huddle",
+                "MeshPlayback", "MeshWire",
+            ]
         ),
         tests("CombineTests", ["Combine"]),
         tests("CoreTransferableTests", ["CoreTransferable"]),
