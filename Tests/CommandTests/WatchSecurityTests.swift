@@ -82,16 +82,30 @@ struct WatchSecurityTests {
         }
     }
 
+    @Test("an HTTP error is named")
+    func httpError() async throws {
+        try await withServer { _, port in
+            let viewer = try Viewer(
+                "ada",
+                "https://localhost:\(port)/gone",
+                options: ["--insecure"]
+            )
+            defer { viewer.end() }
+            #expect(try viewer.await("notice") { $0.description.contains("404") } != .null)
+        }
+    }
+
     /// Serves a film over TLS on loopback, with a self-signed certificate for `localhost`.
     private func withServer(_ body: (Home, Substring) async throws -> Void) async throws {
         let home = try Home()
         defer { home.remove() }
         let server = try home.startShell(
             """
-            cp \(TestFilm.short) film.mkv
+            printf 'HTTP/1.0 200 OK\\r\\n\\r\\n' | cat - \(TestFilm.short) >film.mkv
+            printf 'HTTP/1.0 404 Not Found\\r\\n\\r\\n' >gone
             openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem \
                 -out cert.pem -subj /CN=localhost -addext subjectAltName=DNS:localhost
-            exec openssl s_server -accept 127.0.0.1:0 -cert cert.pem -key key.pem -no_dhe -WWW
+            exec openssl s_server -accept 127.0.0.1:0 -cert cert.pem -key key.pem -no_dhe -HTTP
             """
         )
         defer {

@@ -36,8 +36,7 @@ extension MPVPlayer {
             if value.flag == true { changed("eof-reached", value, now) }
         case .failure(let number, let reason):
             guard source != nil, number >= entry, !pending.values.contains(.load) else { return }
-            if let certificateError { return fail(.untrustedCertificate(certificateError), now) }
-            fail(.cannotPlay(reason: SafeText.clean(reason, toBytes: 400)), now)
+            fail(loggedError ?? .cannotPlay(reason: SafeText.clean(reason, toBytes: 400)), now)
         }
     }
 
@@ -82,10 +81,15 @@ extension MPVPlayer {
             // mpv sends queued events before queued log messages.
             ask(["client_name"], for: .failure(entry: number, reason: reason))
         case "log-message":
-            guard let text = fields["text"]?.text, text.hasPrefix("tls: "),
-                text.lowercased().contains("certificate")
-            else { return }
-            certificateError = SafeText.clean(String(text.dropFirst(5)), toBytes: 200)
+            guard let line = fields["text"]?.text?.prefixMatch(of: /(tls|https?): (.*)/) else {
+                return
+            }
+            let reason = SafeText.clean(String(line.2), toBytes: 200)
+            if line.1 == "tls", reason.lowercased().contains("certificate") {
+                loggedError = .untrustedCertificate(reason)
+            } else if reason.hasPrefix("HTTP error") {
+                loggedError = .cannotPlay(reason: reason)
+            }
         case "client-message":
             let words = (fields["args"]?.elements ?? []).compactMap(\.text)
             guard words.count == 2, words[0] == "huddle", let key = PlayerKey(verb: words[1]) else {

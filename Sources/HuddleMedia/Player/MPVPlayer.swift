@@ -87,8 +87,8 @@ package actor MPVPlayer {
     var facts: [Fact: JSON] = [:]
     /// Whether the restart came before the facts.
     var isRestartHeld = false
-    /// The certificate error that mpv logged for the current item, if any.
-    var certificateError: String?
+    /// The network error that mpv logged for the current item, if any.
+    var loggedError: PlayerError?
     var isPaused = true
     /// Whether it has nothing to play, as was told.
     var isStalled = false
@@ -158,7 +158,7 @@ package actor MPVPlayer {
             throw .system("\(error)")
         }
         ask(["get_property", "mpv-version"], for: .version)
-        ask(["request_log_messages", "error"])
+        ask(["request_log_messages", "warn"])
         for (number, property) in Self.observed.enumerated() {
             ask(["observe_property", .count(number + 1), .string(property)])
         }
@@ -314,7 +314,7 @@ package actor MPVPlayer {
         progress = .asked
         facts = [:]
         isRestartHeld = false
-        certificateError = nil
+        loggedError = nil
         // mpv's own readers follow a cue sheet from the web to files of this machine; FFmpeg's do not.
         ask(["set_property", "demuxer", source.isRemote ? "lavf" : ""])
         ask(["loadfile", .string(source.location)], for: .load)

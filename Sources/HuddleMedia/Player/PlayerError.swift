@@ -33,9 +33,9 @@ extension PlayerError: CustomStringConvertible {
         case .cannotPlay(let reason):
             "cannot play this item: \(reason)"
         case .untrustedCertificate(let reason):
-            "the server's TLS certificate is not trusted (\(reason)); set SSL_CERT_FILE to its "
-                + "certificate authority, or skip verification with 'huddle watch --insecure' or "
-                + "HUDDLE_INSECURE_TLS=1"
+            "the server's TLS certificate is not trusted (\(reason)); check the host name, and "
+                + "that SSL_CERT_FILE names its certificate authority; to skip verification, use "
+                + "'huddle watch --insecure' or HUDDLE_INSECURE_TLS=1"
         case .sourceRefused(let source):
             "cannot play \(source): only files that you specify and http or https URLs are allowed"
         case .optionRefused(let name):
