@@ -3,7 +3,7 @@ public import MeshWire
 
 /// How a message travels.
 public enum DeliveryMode: Hashable, Sendable {
-    /// Once, in order per channel, to everybody that stays.
+    /// Retransmitted, in order per channel and never duplicated; <doc:Messaging> lists the limits.
     case reliable
     /// At most once, newest first; for what is soon out of date.
     case unreliable

@@ -26,12 +26,12 @@ enum SimCommand {
 
     /// Reads and parses a scenario or script file; `-` is standard input.
     static func parse<T>(_ path: String, _ parser: (String) throws -> T) throws(Failure) -> T {
-        let file = path == "-" ? FileHandle.standardInput : FileHandle(forReadingAtPath: path)
-        guard let file, let bytes = try? file.readToEnd() ?? Data() else {
-            throw .usage("cannot read '\(path)'", command: "sim")
-        }
-        // Editors on Windows add a byte order mark and carriage returns.
-        let text = String(decoding: bytes, as: UTF8.self).replacing("\r\n", with: "\n")
+        guard let descriptor = path == "-" ? 0 : openForReading(path),
+            let bytes = try? FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+                .readToEnd() ?? Data()
+        else { throw .usage("cannot read '\(path)': \(systemMessage(errno))", command: "sim") }
+        // Some editors add a byte order mark and carriage returns.
+        let text = String(decoding: bytes, as: UTF8.self).replacing(/\r\n|\r/, with: "\n")
         do {
             return try parser(String(text.trimmingPrefix("\u{feff}")))
         } catch {

@@ -72,7 +72,7 @@ enum SimScenario {
             return
         }
         print("\(report.name)  FAILED  \(file):\(failure.line)")
-        print("  expected: \(failure.statement)")
+        print("  statement: \(failure.statement)")
         print("  observed: \(failure.reason)")
     }
 

@@ -28,6 +28,9 @@ let commandTable: [CommandSpecification] = [
                 + "command joins the room of your running node, or creates a room and prints an "
                 + "invitation code. Play, pause, seek and speed changes apply to all viewers. "
                 + "Several files form a playlist; an item that no viewer can play is skipped.",
+            "With --wait-for, the group waits while a viewer is buffering (stall), playing an "
+                + "interstitial (break), paused alone (person), without audio output (sound) or "
+                + "seeking (seek).",
             "With --json, events go to standard output and these commands are read from "
                 + "standard input: play, pause, seek SECONDS, rate FACTOR, next, previous, "
                 + "invite, quit.",
@@ -39,7 +42,7 @@ let commandTable: [CommandSpecification] = [
         operandCount: 1...250,
         options: [
             .value("--join", "CODE|LINK", "join other viewers with an invitation"),
-            .flag("--lead", "let only the session lead control playback"),
+            .flag("--lead", "if you start the session, keep playback control to yourself"),
             .value(
                 "--wait-for",
                 "REASON",
@@ -344,6 +347,7 @@ let commandTable: [CommandSpecification] = [
             "The seed chooses the room size, policy and duration unless you set them. With "
                 + "'--layer consensus', --time covers the whole run including recovery, and "
                 + "defaults to 120s. '--shrink 0s' turns minimizing off.",
+            "The Simulation page of the manual describes scenario and script files.",
             "Exits with 1 if an invariant or a scenario fails, and with 2 for an invalid "
                 + "file.",
         ],
@@ -396,7 +400,7 @@ let commandTable: [CommandSpecification] = [
                 + "measures the time to the next accepted write. The Kolmogorov-Smirnov distance "
                 + "compares the result with the simulator: 0 is identical, 1 is disjoint.",
             "coding: the message codec, compared with JSON; best of several rounds.",
-            "activities: GroupActivities on loopback, compared with the raw lanes.",
+            "activities: GroupActivities on loopback, compared with Session.send.",
             "bulk, messages, fast, ping: throughput and round-trip time between two nodes "
                 + "on loopback, compared with plain UDP in the same run.",
             "thin, lossy: latency of a low-rate stream and bulk throughput under loss, on "
@@ -432,7 +436,7 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--seconds",
                 "S",
-                "duration (default: 3; tcp 20 per figure, soak 600, playback 20)"
+                "duration (default: 3; tcp 20 per row, soak 600, playback 20)"
             ),
             .value("--rate", "M", "tcp: link rate in Mbit/s (default: 100, then 10)"),
             .flag("--journal", "activities: transfer a 100 MB attachment"),

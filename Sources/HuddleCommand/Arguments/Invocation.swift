@@ -65,7 +65,8 @@ struct Invocation: Sendable {
         if let result = meaning(text) { return result }
         let choices = command.options.first { $0.name == name }?.choices ?? []
         throw .usage(
-            "\(name) takes one of \(choices.joined(separator: ", ")), not '\(text)'",
+            "invalid value '\(text)' for \(name)",
+            hint: "choose one of: \(choices.joined(separator: ", "))",
             command: command.name
         )
     }
@@ -157,7 +158,8 @@ extension Invocation {
             let limit = command.operands.hasSuffix("...") ? "at most \(most)" : "no more"
             throw .usage(
                 "'huddle \(command.name)' takes \(limit) arguments: '\(first)'",
-                hint: command.name == "chat" ? "put the text in quotation marks" : nil,
+                hint: ["chat", "fault", "values"].contains(command.name)
+                    ? "put the text in quotation marks" : nil,
                 command: command.name
             )
         }

@@ -23,6 +23,7 @@ enum Reference {
                 ("XDG_CACHE_HOME", "holds attachments while they are in use (default: ~/.cache)"),
                 ("XDG_RUNTIME_DIR", "holds the control socket, huddle/node.sock"),
                 ("SSL_CERT_FILE", "certificate authorities that 'huddle watch' trusts"),
+                ("HUDDLE_INSECURE_TLS", "if 1, has the effect of 'huddle watch --insecure'"),
                 ("NO_COLOR", "disables colours and the QR code"),
             ]
         ),
@@ -47,7 +48,8 @@ enum Reference {
             lines += [".SS \(escaped(command.synopsis))", escaped(command.abstract)]
             lines += command.discussion.map { ".PP\n\(escaped($0))" } + list(options(command))
             if !command.examples.isEmpty {
-                lines += [".PP", ".EX"] + command.examples.map(escaped) + [".EE"]
+                lines +=
+                    [".PP", "Examples:", ".PP", ".EX"] + command.examples.map(escaped) + [".EE"]
             }
         }
         for (title, entries) in appendices {
