@@ -276,20 +276,35 @@ let package = Package(
     ]
 )
 
-// HUDDLE_STRICT=1 turns warnings into errors.
-if Context.environment["HUDDLE_STRICT"] != nil {
-    for target in package.targets where target.type != .system {
-        target.swiftSettings = (target.swiftSettings ?? []) + [.treatAllWarnings(as: .error)]
+/// Adds a setting to the selected targets.
+@MainActor
+func add(_ setting: SwiftSetting, where isSelected: (Target) -> Bool = { _ in true }) {
+    for target in package.targets where target.type != .system && isSelected(target) {
+        target.swiftSettings = (target.swiftSettings ?? []) + [setting]
     }
+}
+
+// HUDDLE_STRICT=1 turns warnings into errors.
+if Context.environment["HUDDLE_STRICT"] != nil { add(.treatAllWarnings(as: .error)) }
+
+// HUDDLE_SYMBOL_GRAPHS=FOLDER emits DocC's input. With internal symbols, all comments' links are checked.
+if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
+    let flags: [String] = [
+        "-emit-symbol-graph", "-emit-symbol-graph-dir", folder,
+        "-symbol-graph-minimum-access-level", "internal", "-symbol-graph-skip-synthesized-members",
+    ]
+    add(.unsafeFlags(flags)) { !$0.isTest && $0.path == nil }
 }
 
 // HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where
 // tests and simulations spend their time.
 if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
-    for target in package.targets where target.type != .system && !target.name.hasPrefix("Mesh") {
-        guard target.name != "MessageCoding" else { continue }
-        target.swiftSettings = (target.swiftSettings ?? []) + [.unsafeFlags(["-Onone"])]
-    }
+    let optimized: Set<String> = [
+        "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
+        "MeshSession", "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MeshNet",
+        "MessageCoding",
+    ]
+    add(.unsafeFlags(["-Onone"])) { !optimized.contains($0.name) }
 }
 
 // SwiftPM links all tests into one executable, so `swift test --filter` builds the whole package.

@@ -147,17 +147,14 @@ prepare_python() {
 # Flags of the optimized build that tests and checks use.
 test_flags=(-c release -debug-info-format none -Xswiftc -enable-testing)
 
-# That build with warnings as errors and symbol graphs for DocC, internal names included.
+# That build with warnings as errors and symbol graphs for DocC.
 # `HUDDLE_STRICT=1 Tools/test` shares it, so that CI compiles once.
 strict_path=.build-strict
 graphs=$root/$strict_path/documentation/graphs
-strict_flags=(-Xswiftc -emit-symbol-graph -Xswiftc -emit-symbol-graph-dir -Xswiftc "$graphs"
-    -Xswiftc -symbol-graph-minimum-access-level -Xswiftc internal
-    -Xswiftc -symbol-graph-skip-synthesized-members)
 strict_build() {
     mkdir -p "$graphs"
-    HUDDLE_STRICT=1 HUDDLE_OPTIMIZE=core swift build --build-tests --scratch-path $strict_path \
-        "${test_flags[@]}" "${strict_flags[@]}"
+    HUDDLE_STRICT=1 HUDDLE_SYMBOL_GRAPHS=$graphs HUDDLE_OPTIMIZE=core \
+        swift build --build-tests --scratch-path $strict_path "${test_flags[@]}"
 }
 
 # Builds the program, or takes the one that a tool lends, and sets `huddle` to its path.
