@@ -25,11 +25,16 @@ let house = common + [.strictMemorySafety()]
 
 /// A library target of the house; `dependencies` are the only modules it may import.
 func layer(
-    _ name: String,
+    _ folder: String,
     _ dependencies: [Target.Dependency] = [],
     _ settings: [SwiftSetting] = house
 ) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: settings)
+    .target(
+        name: String(folder.split(separator: "/")[1]),
+        dependencies: dependencies,
+        path: "Sources/\(folder)",
+        swiftSettings: settings
+    )
 }
 
 /// A test target; it may reach every module it names.
@@ -71,38 +76,40 @@ let package = Package(
         // C libraries.
         .systemLibrary(
             name: "CSodium",
+            path: "Sources/System/CSodium",
             pkgConfig: "libsodium",
             providers: [.apt(["libsodium-dev"])]
         ),
-        .target(name: "CLinux"),
+        .target(name: "CLinux", path: "Sources/System/CLinux"),
         // Without `pkgConfig`, which would warn library users about a package that only the CLI needs.
-        .systemLibrary(name: "CQREncode"),
+        .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
         .target(
             name: "CBuildInfo",
+            path: "Sources/System/CBuildInfo",
             cSettings: [
                 .define("HUDDLE_COMMIT", to: "\"\(Context.environment["HUDDLE_COMMIT"] ?? "")\"")
             ]
         ),
 
         // The sans-IO core: arrows point only downward.
-        layer("MeshWire"),
-        layer("MeshCrypto", ["CSodium", "MeshWire"]),
-        layer("MeshTransport", ["MeshCrypto", "MeshWire"]),
-        layer("MeshConsensus", ["MeshWire"]),
-        layer("MeshSession", ["MeshConsensus", "MeshWire"]),
-        layer("MeshContent", ["MeshWire"]),
-        layer("MeshPlayback", ["MeshWire"]),
+        layer("Core/MeshWire"),
+        layer("Core/MeshCrypto", ["CSodium", "MeshWire"]),
+        layer("Core/MeshTransport", ["MeshCrypto", "MeshWire"]),
+        layer("Core/MeshConsensus", ["MeshWire"]),
+        layer("Core/MeshSession", ["MeshConsensus", "MeshWire"]),
+        layer("Core/MeshContent", ["MeshWire"]),
+        layer("Core/MeshPlayback", ["MeshWire"]),
         layer(
-            "MeshEngine",
+            "Core/MeshEngine",
             [
                 "MeshTransport", "MeshConsensus", "MeshSession", "MeshPlayback", "MeshCrypto",
                 "MeshWire",
             ]
         ),
-        layer("MeshFaults", ["MeshWire"]),
-        layer("MessageCoding", ["MeshWire"]),
+        layer("Core/MeshFaults", ["MeshWire"]),
+        layer("Core/MessageCoding", ["MeshWire"]),
         layer(
-            "MeshSimulator",
+            "Lab/MeshSimulator",
             [
                 "MeshEngine", "MeshFaults", "MeshTransport", "MeshConsensus", "MeshSession",
                 "MeshPlayback", "MeshCrypto", "MeshWire",
@@ -110,10 +117,10 @@ let package = Package(
         ),
 
         // What touches the machine.
-        layer("MeshStore", ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"]),
-        layer("MeshNet", ["CLinux", "MeshWire"]),
+        layer("System/MeshStore", ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"]),
+        layer("System/MeshNet", ["CLinux", "MeshWire"]),
         layer(
-            "Huddle",
+            "API/Huddle",
             [
                 "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshTransport",
                 "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MeshCrypto",
@@ -128,21 +135,22 @@ let package = Package(
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshWire",
                 "CBuildInfo", "CQREncode",
             ],
+            path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
         ),
 
         // What the machine shows and plays.
-        layer("HuddleMedia", ["Huddle", "MeshPlayback", "MeshNet", "MeshWire"]),
+        layer("API/HuddleMedia", ["Huddle", "MeshPlayback", "MeshNet", "MeshWire"]),
 
         // Apple's names; nothing above imports them.
-        layer("Combine"),
-        layer("CoreTransferable"),
+        layer("Apple/Combine"),
+        layer("Apple/CoreTransferable"),
         layer(
-            "GroupActivities",
+            "Apple/GroupActivities",
             ["Huddle", "Combine", "CoreTransferable", "MessageCoding", "MeshWire"]
         ),
         layer(
-            "AVFoundation",
+            "Apple/AVFoundation",
             [
                 "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback", "MeshWire",
             ],
@@ -150,9 +158,9 @@ let package = Package(
         ),
 
         // Several participants in one process, for the tests of those who use the package.
-        .target(name: "CConcurrency"),
+        .target(name: "CConcurrency", path: "Sources/System/CConcurrency"),
         layer(
-            "HuddleTesting",
+            "API/HuddleTesting",
             [
                 "CConcurrency", "Huddle", "MeshSimulator", "MeshNet", "MeshFaults", "MeshCrypto",
                 "MeshWire",
@@ -293,7 +301,10 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
         "-emit-symbol-graph", "-emit-symbol-graph-dir", folder,
         "-symbol-graph-minimum-access-level", "internal", "-symbol-graph-skip-synthesized-members",
     ]
-    add(.unsafeFlags(flags)) { !$0.isTest && $0.path == nil }
+    add(.unsafeFlags(flags)) {
+        guard let path = $0.path else { return false }
+        return path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Examples/")
+    }
 }
 
 // HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where

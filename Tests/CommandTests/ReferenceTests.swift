@@ -10,7 +10,7 @@ struct ReferenceTests {
     func manual() throws {
         let path = #filePath.replacing(
             "Tests/CommandTests/ReferenceTests.swift",
-            with: "Sources/Huddle/Huddle.docc/CommandLine.md"
+            with: "Sources/API/Huddle/Huddle.docc/CommandLine.md"
         )
         let text = try Program.run(["help", "--format", "markdown"]).output
         if ProcessInfo.processInfo.environment["HUDDLE_REWRITE"] == "1" {

@@ -183,7 +183,7 @@ struct SampleTests {
         let compiler = Process()
         compiler.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         compiler.arguments = [
-            "swiftc", "-typecheck", "-I", folder, "-I", "\(Self.sources)/CSodium", "-Xcc",
+            "swiftc", "-typecheck", "-I", folder, "-I", "\(Self.sources)/System/CSodium", "-Xcc",
             "-fmodule-map-file=\(Peer.products.path)/CLinux.build/module.modulemap",
             "\(folder)/client.swift",
         ]

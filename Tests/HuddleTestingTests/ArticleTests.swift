@@ -105,7 +105,7 @@ struct ArticleTests {
         arguments: [("FromSharePlayToHuddle", 1), ("Simulation", 1), ("GettingStarted", 2)]
     )
     func isCompiled(page: String, sampleCount: Int) throws {
-        let path = "Sources/Huddle/Huddle.docc/\(page).md"
+        let path = "Sources/API/Huddle/Huddle.docc/\(page).md"
         let article = try String(contentsOf: Self.root.appending(path: path), encoding: .utf8)
         let source = try String(contentsOf: URL(filePath: #filePath), encoding: .utf8)
         let blocks = article.components(separatedBy: "```swift\n").dropFirst()

@@ -17,7 +17,7 @@ import Testing
 struct WireFormatTests {
     private static let article = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        .appending(path: "Sources/Huddle/Huddle.docc/WireFormat.md")
+        .appending(path: "Sources/API/Huddle/Huddle.docc/WireFormat.md")
 
     @Test("the article's golden lines are what the code makes, and every vector stands there")
     func golden() throws {

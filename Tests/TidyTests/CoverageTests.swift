@@ -23,7 +23,7 @@ struct CoverageTests {
         return """
             {"identifier": {"precise": "s:\(path)"}, "pathComponents": [\(parts)],
              "kind": {"identifier": "\(kind)"}, "accessLevel": "public",
-             "location": {"uri": "file:///x/Sources/Combine/A.swift"}}
+             "location": {"uri": "file:///x/Sources/Apple/Combine/A.swift"}}
             """
     }
 

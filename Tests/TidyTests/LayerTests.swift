@@ -28,7 +28,7 @@ import Testing
         // The compiler refuses what the manifest does not name; so the manifest must not name more.
         let manifest = SourceTree.text("Package.swift")
         let declaration =
-            /(?:layer\(|(?:[tT]arget|systemLibrary)\(\s*name:)\s*"(\w+)"(?:,\s*(?:dependencies:\s*)?\[([^\]]*)\])?/
+            /(?:layer\(|(?:[tT]arget|systemLibrary)\(\s*name:)\s*"(?:\w+\/)?(\w+)"(?:,\s*(?:dependencies:\s*)?\[([^\]]*)\])?/
         var declared: [String: Set<String>] = [:]
         for target in manifest.matches(of: declaration) {
             let isExample = !SourceTree.paths(under: "Sources/Examples/\(target.1)") { _ in true }

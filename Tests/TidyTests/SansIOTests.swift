@@ -71,7 +71,7 @@ import Testing
     static let exceptions: [String: Set<String>] = [
         // The owner of locked memory; its doc has the proof.
         "a proof by word of mouth": [
-            "Sources/MeshCrypto/SecretBytes.swift", "Sources/MeshCrypto/Sodium.swift",
+            "Sources/Core/MeshCrypto/SecretBytes.swift", "Sources/Core/MeshCrypto/Sodium.swift",
         ]
     ]
 
@@ -109,7 +109,7 @@ import Testing
         let ban = try #require(Self.bans.first { $0.testDescription == name })
         let pattern = try plainRegex(ban.pattern)
         #expect(bad.contains(pattern))
-        #expect(SourceFile(path: "Sources/MeshWire/X.swift", text: "\n" + bad).mentions(ban.words))
+        #expect(SourceFile(path: "Sources/Core/MeshWire/X.swift", text: "\n" + bad).mentions(ban.words))
         #expect(!good.contains(pattern))
     }
 
@@ -126,7 +126,7 @@ import Testing
         throws
     {
         let bad = SourceFile(
-            path: "Sources/MeshWire/X.swift",
+            path: "Sources/Core/MeshWire/X.swift",
             text: """
                 var peers: [UInt64: Peer] = [:]
                 var names = Set<String>()
@@ -137,7 +137,7 @@ import Testing
         )
         #expect(try UnorderedIteration.hits(in: bad).count == 3)
         let good = SourceFile(
-            path: "Sources/MeshWire/X.swift",
+            path: "Sources/Core/MeshWire/X.swift",
             text: """
                 var peers: [UInt64: Peer] = [:]
                 var list: [Peer] = []

@@ -61,8 +61,12 @@ struct SourceFile: Sendable {
         words.contains(where: codeText.holds)
     }
 
-    /// The folder under Sources or Tests.
-    var module: String { path.components(separatedBy: "/").dropFirst().first ?? "" }
+    /// The name of its target, or "Examples".
+    var module: String {
+        let folders = path.components(separatedBy: "/")
+        let isGrouped = path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Examples/")
+        return folders.dropFirst(isGrouped ? 2 : 1).first ?? ""
+    }
 
     /// The modules it imports.
     var imports: [String] {

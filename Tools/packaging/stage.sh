@@ -13,7 +13,7 @@ stage() {
     "$executable" help --format fish | put fish/vendor_completions.d/huddle.fish
     unit=$(<Tools/packaging/huddle.service)
     printf '%s\n' "${unit/@PROGRAM@/"$program"}" | put systemd/user/huddle.service
-    install -D -m 644 -t "$folder/share/doc/huddle" Sources/Huddle/Huddle.docc/*.{md,png}
+    install -D -m 644 -t "$folder/share/doc/huddle" Sources/API/Huddle/Huddle.docc/*.{md,png}
     # The executable contains the Swift runtime.
     license=$(dirname "$(readlink -f "$(command -v swift)")")/../share/swift/LICENSE.txt
     if [ -f "$license" ]; then put doc/huddle/Swift-LICENSE.txt <"$license"; fi

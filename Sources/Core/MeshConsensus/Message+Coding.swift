@@ -1,6 +1,6 @@
 import MeshWire
 
-// One code a message and its fields in order, as `Sources/Huddle/Huddle.docc` tells. Integers are
+// One code a message and its fields in order, as `Sources/API/Huddle/Huddle.docc` tells. Integers are
 // little-endian, lists a varint count and their elements.
 extension Message {
     /// The message's code, the header's first byte.
