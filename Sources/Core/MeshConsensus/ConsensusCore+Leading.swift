@@ -20,6 +20,16 @@ struct Progress: Sendable {
     /// The commit it was told.
     var told: UInt64 = 0
     var promised: Epoch
+    /// When the last retransmission began.
+    var rewoundAt: Instant?
+
+    /// Retransmits from `index`, at most once per round trip: a gap that is reported sooner was
+    /// seen before the last retransmission arrived.
+    mutating func rewind(to index: UInt64, roundTrip: Duration, now: Instant) {
+        guard index < next, rewoundAt.map({ now - $0 > roundTrip }) ?? true else { return }
+        next = index
+        rewoundAt = now
+    }
 }
 
 /// Leading one view: from the own INSTALL on until the view changes.
@@ -267,9 +277,10 @@ extension ConsensusCore {
         } else if known.isInstalled, beat.head <= log.head {
             matched(process.tag, beat.head)
             let isStalled = beat.head < log.head && beat.head == known.lastHead
+            let roundTrip: Duration = links[process.tag]?.timeout ?? .zero
             self.leading?.progress.update(process.tag) {
                 $0.lastHead = beat.head
-                if isStalled { $0.next = min($0.next, $0.match + 1) }
+                if isStalled { $0.rewind(to: $0.match + 1, roundTrip: roundTrip, now: now) }
             }
         } else if !known.isInstalled, beat.head > 0, let install = leading?.install,
             install.isLarge
@@ -328,6 +339,7 @@ extension ConsensusCore {
                 now > resendDue(progress)
             {
                 progress.next = progress.match + 1
+                progress.rewoundAt = now
             }
             guard progress.next > log.base.index else {
                 // Compacted away: the member is dropped and comes back by snapshot.
@@ -390,12 +402,20 @@ extension ConsensusCore {
         guard let view, process.tag == view.epoch.proposer, !isLeading else { return }
         guard isActive else { return }
         guard append.previous <= log.head else {
+            earlyAppends.insert(append, in: view.epoch)
             // The leader goes back once in 2 ms at most: more would only say the same.
             guard now - missingAt >= .milliseconds(2) else { return }
             missingAt = now
             send(.missing([(log.head + 1)...append.previous]), to: process)
             return
         }
+        extendLog(with: append, in: view)
+        while isActive, let early = earlyAppends.take(following: log.head, in: view.epoch) {
+            extendLog(with: early, in: view)
+        }
+    }
+
+    private mutating func extendLog(with append: Message.Append, in view: View) {
         // At or below my base everything is committed and equal.
         if append.previous >= log.base.index,
             !log.holds(append.previous, append.previousHash)
@@ -439,10 +459,11 @@ extension ConsensusCore {
             let known = leading?.progress[process.tag], known.isInstalled
         else { return }
         links.update(process.tag) { $0.inView = now }
+        let roundTrip: Duration = links[process.tag]?.timeout ?? .zero
         leading?.progress.update(process.tag) {
             $0.respondedAt = now
             if first > $0.match, now - $0.sentAt > .milliseconds(2) {
-                $0.next = min($0.next, first)
+                $0.rewind(to: first, roundTrip: roundTrip, now: now)
             }
         }
     }

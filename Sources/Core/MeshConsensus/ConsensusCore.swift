@@ -91,6 +91,7 @@ struct ConsensusCore: ~Copyable, Sendable {
     var isAcknowledgmentDue = false
     /// When the leader was last told what is missing.
     var missingAt: Instant
+    var earlyAppends: EarlyAppends = EarlyAppends()
     var output = ConsensusOutput()
     var statistics = ConsensusStatistics()
 
@@ -153,6 +154,7 @@ struct ConsensusCore: ~Copyable, Sendable {
         client = other.client
         isAcknowledgmentDue = other.isAcknowledgmentDue
         missingAt = other.missingAt
+        earlyAppends = other.earlyAppends
         output = other.output
         statistics = other.statistics
     }
