@@ -8,6 +8,8 @@ import MeshWire
 package struct Weight: Sendable {
     /// Whether no component of the live processes could form a view.
     package let isLost: Bool
+    /// Whether the live processes are too few, even if none of them has noticed yet.
+    let lacksQuorum: Bool
 
     /// Looks at the live core, all of it in reach of each other.
     ///
@@ -23,9 +25,9 @@ package struct Weight: Sendable {
         let voters = sound.map(\.seen.tag)
         let required = sound.compactMap(\.required).flatMap(\.self)
         let newest = required.filter(\.isCommitted).map(\.epoch).max() ?? .zero
-        isLost =
-            isMajority && !isGoingOn
-            && (voters.isEmpty
-                || !required.allSatisfy { $0.epoch < newest || $0.isOutweighed(by: voters) })
+        lacksQuorum =
+            voters.isEmpty
+            || !required.allSatisfy { $0.epoch < newest || $0.isOutweighed(by: voters) }
+        isLost = isMajority && !isGoingOn && lacksQuorum
     }
 }

@@ -322,13 +322,15 @@ package class SimulationRun<Process: MeshProcess> {
     /// Those who were leaving at the heal take their weight with them; that is looked at again, once.
     private func converge(since healed: Instant, isDecided: Bool = true) throws(Violation) {
         let size = core().count
+        // After a crash just before the heal, the survivors are not suspended yet.
+        let lacksQuorum: Bool = weight.lacksQuorum
         var isDecided = isDecided
         while let obstacle = Convergence().obstacle(core()) ?? unfinished() {
             guard world.time < healed + Self.healLimit else {
                 throw Violation(Convergence.invariant, "\(obstacle); \(diagnosis)")
             }
             try advance(to: world.time + .milliseconds(20))
-            if !isDecided, core().count < size { isDecided = try adoptIfLost() }
+            if !isDecided, lacksQuorum || core().count < size { isDecided = try adoptIfLost() }
         }
     }
 
