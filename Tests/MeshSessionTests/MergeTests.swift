@@ -289,7 +289,7 @@ import Testing
         #expect(merged.conflicts.unlisted > 0)
     }
 
-    @Test("conflicts keep at most four lost words of one key and 1,024 keys, and count the rest")
+    @Test("conflicts keep at most 256 losing values of one key and 1,024 keys, and count the rest")
     func bounds() throws {
         var list = ConflictList()
         func conflict(_ key: String, _ lost: UInt8) -> Conflict {
@@ -302,10 +302,12 @@ import Testing
                 lost: [.init(content: .bytes([lost]), author: .zero, version: .zero)]
             )
         }
-        for lost in 0..<6 as Range<UInt8> { list.add(conflict("k", lost)) }
-        #expect(list.conflicts.first?.lost.map(\.content) == [2, 3, 4, 5].map { .bytes([$0]) })
+        for lost in 0..<259 { list.add(conflict("k", UInt8(lost / 3))) }
+        #expect(list.conflicts.first?.lost.count == 256)
+        #expect(list.conflicts.first?.lost.first?.content == .bytes([1]))
+        #expect(list.unlisted == 3)
         for key in 0..<1025 { list.add(conflict("\(key)", 0)) }
         #expect(list.conflicts.count == 1024)
-        #expect(list.unlisted == 2)
+        #expect(list.unlisted == 5)
     }
 }

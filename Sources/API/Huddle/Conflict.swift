@@ -50,7 +50,9 @@ public struct Conflict: Hashable, Sendable {
     public let base: Content?
     /// What the room's state had after the merge; a later write may have changed it.
     public let kept: Side
-    /// What was lost, the newest last: several if the room was split more than once, 4 at most.
+    /// What was lost, the newest last: several if the room was split more than once.
+    ///
+    /// Holds at most 256 values; ``Room/unlistedConflicts`` counts older ones.
     public let lost: [Side]
 
     /// Who wrote one of the sides: `kept` first, then `lost`, each once.

@@ -32,8 +32,9 @@ public struct Room: Sendable {
         get async { await node.conflicts }
     }
 
-    /// Conflicts that found no place in ``conflicts``, which holds 1,024 of them and 1 MiB; counted
-    /// since the room's beginning.
+    /// The number of losing values that did not fit in ``conflicts`` since the room was created.
+    ///
+    /// The list holds 1,024 conflicts, 256 losing values for each, and 1 MiB in total.
     public var unlistedConflicts: Int {
         get async { await node.unlistedConflicts }
     }

@@ -57,8 +57,8 @@ package struct Conflict: Hashable, Sendable {
     /// What was lost, the newest last; several if branch after branch lost.
     package internal(set) var lost: [Side]
 
-    /// The most losing sides that are kept of one key; older ones give way.
-    static let sides = 4
+    /// The most losing sides that are kept of one key; older ones are counted as unlisted.
+    static let sides = 256
 
     /// The bytes it costs.
     var byteCount: Int {
@@ -95,8 +95,12 @@ package struct ConflictList: Hashable, Sendable {
 
     package init() {}
 
-    /// Conflicts that found no place here; their winner's side is in the state, the loser's is gone.
+    /// The number of losing sides that did not fit in the list.
     package internal(set) var unlisted: UInt32 = 0
+
+    mutating func countUnlisted(_ sides: Int) {
+        unlisted = UInt32(clamping: Int(unlisted) + sides)
+    }
 
     /// The conflict about this.
     package func conflict(
@@ -111,19 +115,18 @@ package struct ConflictList: Hashable, Sendable {
 
     private var byteCount: Int { conflicts.reduce(0) { $0 + $1.byteCount } }
 
-    /// Lists a conflict; a former one about the same keeps what it had lost.
+    /// Lists a conflict after the earlier losses of its key, and counts each side that does not fit.
     package mutating func add(_ conflict: Conflict) {
+        let old: Conflict? = self.conflict(conflict.session, conflict.subject, conflict.key)
+        let lost: [Conflict.Side] = (old?.lost ?? []) + conflict.lost
         var new = conflict
-        if let old = remove(conflict.session, conflict.subject, conflict.key) {
-            new.base = old.base ?? new.base
-            new.lost = Array((old.lost + conflict.lost).suffix(Conflict.sides))
-        }
-        guard conflicts.count < SessionLimits.conflicts,
-            byteCount + new.byteCount <= SessionLimits.conflictBytes
-        else {
-            unlisted &+= 1
-            return
-        }
+        new.base = old?.base ?? new.base
+        new.lost = lost.suffix(Conflict.sides)
+        guard old != nil || conflicts.count < SessionLimits.conflicts,
+            byteCount - (old?.byteCount ?? 0) + new.byteCount <= SessionLimits.conflictBytes
+        else { return countUnlisted(conflict.lost.count) }
+        countUnlisted(lost.count - new.lost.count)
+        remove(conflict.session, conflict.subject, conflict.key)
         let place = conflicts.firstIndex { Self.precedes(new, $0) } ?? conflicts.count
         conflicts.insert(new, at: place)
     }

@@ -18,6 +18,10 @@ struct RoomMerge {
     private var fates: [Slot: MergeOutcome] = [:]
     /// Sessions of the loser's whose values went into the winner's session of the same slot.
     private var folded: [SessionID] = []
+    /// Keys that the loser deleted; the states do not show this if the base is unknown.
+    private var deleted: Set<Slot> = []
+    /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
+    private var incremented: Set<Slot> = []
 
     private struct Slot: Hashable {
         var session: SessionID
@@ -29,11 +33,18 @@ struct RoomMerge {
         }
     }
 
-    init(base: RoomState?, ours: RoomState, theirs: RoomState, members: [ProcessID]) {
-        self.base = base
+    init(_ branch: LosingBranch, ours: RoomState, theirs: RoomState) {
+        base = branch.base as? RoomState
         self.ours = ours
         self.theirs = theirs
-        self.members = members.sorted()
+        members = branch.members.sorted()
+        for command in branch.commands.map(\.command) {
+            switch try? RoomCommand(type: command.type, payload: command.payload) {
+            case .delete(let key, _): deleted.insert(Slot(command.session, key))
+            case .add(let key, _): incremented.insert(Slot(command.session, key))
+            default: break
+            }
+        }
         mergeProfiles()
         mergeSessions()
         mergeConflicts()
@@ -85,12 +96,12 @@ struct RoomMerge {
             }
             return
         }
+        let others: [RoomSession] =
+            ours.sessions.filter { !patch.ended.contains($0.id) } + patch.started
+        guard others.count < Limits.sessions,
+            others.reduce(session.byteCount, { $0 + $1.byteCount }) <= SessionLimits.stateBytes
+        else { return drop(session, kept: .init(nil)) }
         if before != nil { surfaceEnding(of: session, isKept: false) }
-        guard ours.sessions.count - patch.ended.count + patch.started.count < Limits.sessions
-        else {
-            drop(session, kept: .init(nil))
-            return
-        }
         patch.started.append(session)
     }
 
@@ -114,6 +125,11 @@ struct RoomMerge {
                 ]
             )
         )
+        let before: RoomSession? = base?.session(session.id)
+        for entry in session.values.entries where entry.value != before?.values[entry.key] {
+            fates[Slot(session.id, entry.key)] = .conflict
+            list(session.id, entry.key, before?.values[entry.key], kept: nil, lost: entry.value)
+        }
     }
 
     /// Both branches started the same in one slot: the values meet in the winner's session.
@@ -210,11 +226,11 @@ struct RoomMerge {
         _ changes: inout RoomPatch.Session
     ) {
         var keys = session.values.entries.map(\.key)
-        if base != nil {
-            keys += (before?.values.entries ?? []).map(\.key).filter {
-                session.values[$0] == nil
-            }
-        }
+        let former: [String] =
+            base == nil
+            ? mine.values.entries.map(\.key).filter { deleted.contains(Slot(session.id, $0)) }
+            : (before?.values.entries ?? []).map(\.key)
+        keys += former.filter { session.values[$0] == nil }
         for key in keys {
             let theirs = session.values[key]
             let ours = mine.values[key]
@@ -225,10 +241,12 @@ struct RoomMerge {
             }
             let old = before?.values[key]
             guard theirs != old else { continue }
+            let isSum: Bool =
+                if case .counter? = theirs?.content { incremented.contains(slot) } else { false }
             if ours == old {
                 changes.values.append(.init(key: key, theirs))
                 fates[slot] = .applied
-            } else if ours?.content == theirs?.content {
+            } else if ours?.content == theirs?.content, !isSum {
                 fates[slot] = .joined
             } else if let joined = Self.join(old?.content, ours?.content, theirs?.content) {
                 if joined != ours?.content {
@@ -259,7 +277,7 @@ struct RoomMerge {
         _ session: SessionID,
         _ changes: inout RoomPatch.Session
     ) {
-        guard let theirs, ours?.content != theirs.content else {
+        guard ours?.content != theirs?.content else {
             fates[slot] = .joined
             return
         }
@@ -395,16 +413,16 @@ struct RoomMerge {
 
     /// Conflicts of earlier merges: those of both, less what either has acknowledged.
     private mutating func mergeConflicts() {
-        for conflict in theirs.conflicts.conflicts {
-            let isKnown = { (state: RoomState) in
-                state.conflicts.conflict(conflict.session, conflict.subject, conflict.key)
-                    == conflict
-            }
-            guard !isKnown(ours), !(base.map(isKnown) ?? false) else { continue }
-            patch.conflicts.insert(conflict, at: 0)
+        for var conflict in theirs.conflicts.conflicts {
+            conflict.lost = conflict.sides(notIn: base)
+            conflict.lost = conflict.sides(notIn: ours)
+            if !conflict.lost.isEmpty { patch.conflicts.insert(conflict, at: 0) }
         }
-        for conflict in base?.conflicts.conflicts ?? []
-        where theirs.conflicts.conflict(conflict.session, conflict.subject, conflict.key) == nil {
+        // The loser's acknowledgment does not cover what the winner has listed since the fork.
+        for conflict in ours.conflicts.conflicts
+        where theirs.conflicts.conflict(conflict.session, conflict.subject, conflict.key) == nil
+            && conflict.sides(notIn: base).isEmpty
+        {
             patch.settled.append(
                 .init(session: conflict.session, subject: conflict.subject, key: conflict.key)
             )
@@ -415,14 +433,11 @@ struct RoomMerge {
             bytes += conflict.byteCount
             return bytes <= SessionLimits.conflictBytes
         }
-        patch.unlisted = UInt32(patch.conflicts.count - fitting.count)
+        // Without the base, what both branches counted before the fork is counted twice.
+        let counted: Int = Int(theirs.conflicts.unlisted) - Int(base?.conflicts.unlisted ?? 0)
+        let omitted: Int = patch.conflicts.dropFirst(fitting.count).reduce(0) { $0 + $1.lost.count }
+        patch.unlisted = UInt32(clamping: max(counted, 0) + omitted)
         patch.conflicts = Array(fitting)
-        patch.unlisted &+=
-            theirs.conflicts.unlisted
-            &- min(
-                theirs.conflicts.unlisted,
-                max(base?.conflicts.unlisted ?? 0, ours.conflicts.unlisted)
-            )
     }
 
     // MARK: Fates
@@ -535,6 +550,17 @@ extension RoomSession {
             || nextNumber != before.nextNumber || values != before.values
             || journal != before.journal || log != before.log
             || playback.timelines != before.playback.timelines
+    }
+}
+
+extension Conflict {
+    /// The losing sides that `state` does not list. Deletions are all equal, so each matches once.
+    fileprivate func sides(notIn state: RoomState?) -> [Side] {
+        var sides: [Side] = lost
+        for known in state?.conflicts.conflict(session, subject, key)?.lost ?? [] {
+            if let index = sides.firstIndex(of: known) { sides.remove(at: index) }
+        }
+        return sides
     }
 }
 

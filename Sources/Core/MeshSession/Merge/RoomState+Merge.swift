@@ -10,10 +10,9 @@ extension RoomState {
             return MergePlan(outcomes: outcomes, patch: [])
         }
         let merge = RoomMerge(
-            base: branch.base as? RoomState,
+            branch,
             ours: self,
-            theirs: theirs,
-            members: branch.members
+            theirs: theirs
         )
         return MergePlan(
             outcomes: merge.outcomes(of: branch.commands),
@@ -25,12 +24,8 @@ extension RoomState {
     package mutating func merge(_ bytes: [UInt8], buried: [UInt64], at position: Position) {
         begin(at: position)
         guard upgradeNeeded == nil else { return }
-        for member in members
-        where !member.isPresent && buried.contains(member.process.tag) {
-            forget(member.process)
-        }
         // Bytes that are no patch change nothing, alike everywhere.
-        guard let patch = try? RoomPatch(decoding: bytes) else { return }
+        let patch: RoomPatch = (try? RoomPatch(decoding: bytes)) ?? RoomPatch()
         for shown in patch.profiles {
             if let index = memberIndex(shown.process) { set(shown.profile, ofMemberAt: index) }
         }
@@ -47,12 +42,17 @@ extension RoomState {
         }
         for session in patch.started { bring(session) }
         for changes in patch.sessions { take(changes, at: position) }
+        // Only after the joins: a session ends with its last participant, and its values with it.
+        for member in members
+        where !member.isPresent && buried.contains(member.process.tag) {
+            forget(member.process)
+        }
         for item in patch.settled { settle(item.session, item.subject, item.key) }
         for conflict in patch.conflicts {
             conflicts.add(conflict)
             events.append(.conflictFound(conflict))
         }
-        conflicts.unlisted &+= patch.unlisted
+        conflicts.countUnlisted(Int(patch.unlisted))
         for index in sessions.indices { assignLead(sessionAt: index, .first) }
     }
 
