@@ -86,6 +86,11 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             return submit(request, .leave, session(name), Scenario.Demands())
         case .endSession(let name, let demands):
             return submit(request, .endSession(isExpiry: false), session(name), demands)
+        case .send(let name, let text):
+            return .send(
+                request,
+                OutboundMessage(session: session(name), channel: "chat", payload: Array(text.utf8))
+            )
         case .takeLead(let name):
             return submit(request, .takeLead, session(name), Scenario.Demands())
         case .giveLead(let name, let to):
@@ -144,6 +149,10 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             answer(request, .refused(name(of: failure)))
         case .joined(let request), .left(let request): answer(request, .ok(nil))
         case .joinFailed(let request, let why): answer(request, .refused("\(why)"))
+        case .message: told[life.node].append((world.time, "message"))
+        case .sendOutcome(let request, let report):
+            let failure: SendFailure? = report.refusal ?? report.failures.first?.reason
+            answer(request, failure.map { .refused("\($0)") } ?? .ok(nil))
         case .roomRecord(let record): records[life.node] = record
         case .room(let change): tell(change, to: life.node)
         case .merged(let report): tell(report, to: life.node)
@@ -153,7 +162,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             for write in lost { note(life.node, "gave up \(text(write.position))") }
             told[life.node].append((world.time, "discarded"))
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
-            .accepted, .settledInPart, .sendOutcome, .message, .content, .contentTaken, .peer,
+            .accepted, .settledInPart, .content, .contentTaken, .peer,
             .clock, .versionMismatch:
             break
         }

@@ -86,6 +86,8 @@ extension Scenario {
         case joinSession(String)
         case leaveSession(String)
         case endSession(String, Demands)
+        /// A reliable message to all other participants.
+        case send(session: String, text: String)
         case takeLead(String)
         case giveLead(String, to: String)
         /// The conflict about a value is seen.
@@ -188,7 +190,7 @@ extension Scenario.Verb {
         case .read(let key, let isLocal): return .read(key: numbered(key), isLocal: isLocal)
         case .create, .join, .leave, .kick, .adoptPrimary, .startSession, .joinSession,
             .leaveSession,
-            .endSession, .takeLead, .giveLead, .acknowledgeConflict:
+            .endSession, .takeLead, .giveLead, .send, .acknowledgeConflict:
             return self
         }
     }

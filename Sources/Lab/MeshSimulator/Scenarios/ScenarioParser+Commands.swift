@@ -63,7 +63,7 @@ extension ScenarioParser {
         if let verb = try sessionVerb(&words) { return verb }
         throw words.expected(
             "a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, take, give, "
-                + "ack"
+                + "ack, send"
         )
     }
 
@@ -97,6 +97,10 @@ extension ScenarioParser {
         }
         if words.take("take") { return .takeLead(try words.next("a session")) }
         if words.take("ack") { return .acknowledgeConflict(key: try words.next("a key")) }
+        if words.take("send") {
+            let session: String = try words.next("a session")
+            return .send(session: session, text: Self.repeated(try words.next("a message")))
+        }
         if words.take("give") {
             let session = try words.next("a session")
             guard words.take("to") else { throw words.expected("`to PROCESS`") }
