@@ -167,10 +167,11 @@ extension EngineRun {
             )
         case .memberJoined, .memberAway, .memberBack, .memberLeft, .profileChanged,
             .sessionStarted, .activityChanged, .optionsChanged, .participantAway,
-            .participantBack, .leadModeChanged, .stateRequested, .upgradeNeeded, .conflictFound,
+            .participantBack, .leadModeChanged, .stateRequested, .upgradeNeeded,
             .conflictSettled, .attachmentAdded, .attachmentRemoved, .logAppended, .logRolledBack,
             .moveRefused, .playbackChanged:
             break
+        case .conflictFound(let conflict): conflicts.record(conflict, at: life)
         case .valueChanged(_, _, let stored, _): note(stored)
         }
     }

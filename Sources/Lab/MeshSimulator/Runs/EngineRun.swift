@@ -34,6 +34,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var reliable = ReliableOrder()
     var fast = FastFreshness()
     var lifecycle = ParticipantLifecycle()
+    var conflicts: ListedConflicts = ListedConflicts()
     let session: SessionID
 
     static let channels = ["chat", "moves"]
@@ -114,6 +115,10 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         report.figures.reliable = reliable.deliveredCount
         report.figures.fast = fast.deliveredCount
         try reliable.finish()
+        for node in world.nodes {
+            guard let list = node.process?.room?.conflicts else { continue }
+            try conflicts.finish(list, at: life(node.index))
+        }
     }
 
     override func finish(_ survivor: EngineProcess) throws(Violation) {
