@@ -319,18 +319,18 @@ package class SimulationRun<Process: MeshProcess> {
 
     /// Waits until the live core is one room with nothing unfinished.
     ///
-    /// Those who were leaving at the heal take their weight with them; that is looked at again, once.
+    /// A node that was leaving at the heal takes its vote with it, and ignores a request to adopt.
     private func converge(since healed: Instant, isDecided: Bool = true) throws(Violation) {
-        let size = core().count
+        var size: Int = core().count
         // After a crash just before the heal, the survivors are not suspended yet.
-        let lacksQuorum: Bool = weight.lacksQuorum
-        var isDecided = isDecided
+        var mayAdopt: Bool = !isDecided && weight.lacksQuorum
         while let obstacle = Convergence().obstacle(core()) ?? unfinished() {
             guard world.time < healed + Self.healLimit else {
                 throw Violation(Convergence.invariant, "\(obstacle); \(diagnosis)")
             }
             try advance(to: world.time + .milliseconds(20))
-            if !isDecided, lacksQuorum || core().count < size { isDecided = try adoptIfLost() }
+            if core().count < size { (size, mayAdopt) = (core().count, true) }
+            if mayAdopt, try adoptIfLost() { mayAdopt = false }
         }
     }
 
