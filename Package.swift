@@ -127,9 +127,30 @@ let package = Package(
                 "MeshWire",
             ]
         ),
+        layer("CLI/HuddleConsole", ["Huddle", "MeshWire"]),
+        layer(
+            "CLI/HuddleControl",
+            [
+                "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
+                "MeshCrypto", "MessageCoding", "MeshWire",
+            ]
+        ),
+        layer(
+            "Lab/HuddleLab",
+            ["HuddleConsole", "HuddleControl", "Huddle", "MeshNet", "MeshWire"]
+        ),
+        layer(
+            "Lab/HuddleBench",
+            [
+                "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
+                "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
+                "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
+            ]
+        ),
         .executableTarget(
             name: "HuddleCommand",
             dependencies: [
+                "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
                 "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine",
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshWire",
@@ -227,6 +248,7 @@ let package = Package(
         tests(
             "CommandTests",
             [
+                "HuddleBench", "HuddleControl", "HuddleConsole",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshTransport", "MeshPlayback",
                 "MeshWire",
             ]

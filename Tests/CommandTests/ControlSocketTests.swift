@@ -1,10 +1,9 @@
 import Foundation
 import Glibc
 import Huddle
-import MeshWire
 import Testing
 
-@testable import HuddleCommand
+@testable import HuddleControl
 
 @Suite("Control socket", .serialized)
 struct ControlSocketTests {
@@ -110,12 +109,7 @@ struct ControlSocketTests {
         #expect((other["error"] as? [String: Any])?["code"] as? String == "notOpen")
 
         let collector = MessageCollector()
-        let entry = MessageCollector.Entry(
-            from: .zero,
-            text: "x",
-            byteCount: 1,
-            received: .zero
-        )
+        let entry = MessageCollector.Entry(from: "", text: "x", bytes: 1, at: 0)
         for _ in 0..<10_000 { collector.add(entry) }
         #expect(collector.entries.count <= MessageCollector.entriesMaximum)
         #expect(collector.entries.count + collector.dropped == 10_000)

@@ -1,4 +1,6 @@
 import Foundation
+import Huddle
+import HuddleConsole
 import Testing
 
 @testable import HuddleCommand

@@ -1,7 +1,7 @@
 import MeshTransport
 import Testing
 
-@testable import HuddleCommand
+@testable import HuddleBench
 
 @Suite("What the soak takes for a broken promise")
 struct SoakLedgerTests {

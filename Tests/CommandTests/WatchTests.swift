@@ -43,7 +43,7 @@ struct WatchTests {
         func await(_ event: String, _ isMeant: (JSON) -> Bool = { _ in true }) throws -> JSON {
             var seconds = 0
             while seconds < 40, let line = process.outputLine() {
-                let said = try JSONReader.read(Array(line.utf8))
+                let said = try JSON(parsing: Array(line.utf8))
                 if said["event"]?.text == event, isMeant(said) { return said }
                 // One comes each second, whatever else happens.
                 if said["event"]?.text == "status" { seconds += 1 }

@@ -1,3 +1,4 @@
+import HuddleConsole
 import HuddleMedia
 import MeshPlayback
 import MeshWire

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@testable import HuddleCommand
+@testable import HuddleConsole
 
 /// What the commands say, held against what is so.
 @Suite("A command's words are true", .serialized)

@@ -31,7 +31,7 @@ import Testing
         .event("playback-restart", ["event": "playback-restart"]), .reply(3, nil),
         .event(
             "client-message",
-            ["event": "client-message", "args": ["huddle", "play-pause"]]
+            ["args": ["huddle", "play-pause"], "event": "client-message"]
         ),
         .refusal(4, "property unavailable"), .change("eof-reached", true),
     ]
@@ -147,7 +147,7 @@ import Testing
         #expect(connection.receive(change("volume", "30.000000"), now: Self.now).isEmpty)
         #expect(
             connection.receive(change("volume", "10.000000"), now: Self.now) == [
-                .change("volume", 10.0)
+                .change("volume", 10)
             ]
         )
     }

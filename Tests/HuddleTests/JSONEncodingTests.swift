@@ -22,7 +22,7 @@ import Testing
             {"title": "Ä", "isLong": true, "parts": [{"number": -7, "length": 1.5, "note": null}],
              "tags": {"a": [1, 2], "b": []}}
             """
-        let json = try JSONReader.read(Array(text.utf8))
+        let json = try JSON(parsing: Array(text.utf8))
         let bytes = try JSONEncoder().encode(json)
         let film = try JSONDecoder().decode(Film.self, from: bytes)
         let part = Film.Part(number: -7, length: 1.5, note: nil)
@@ -33,7 +33,7 @@ import Testing
     @Test("a value need not be an object")
     func fragments() throws {
         for text in ["7", "\"a\"", "[1,[true]]", "null"] {
-            let json = try JSONReader.read(Array(text.utf8))
+            let json = try JSON(parsing: Array(text.utf8))
             #expect(String(decoding: try JSONEncoder().encode(json), as: UTF8.self) == text)
         }
     }

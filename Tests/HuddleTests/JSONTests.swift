@@ -12,7 +12,7 @@ import Testing
         Row(text: "null", value: .null, because: "a word"),
         Row(text: " true ", value: true, because: "spaces around"),
         Row(text: "-12", value: -12, because: "a whole number"),
-        Row(text: "1.5e3", value: .number(1500), because: "a number"),
+        Row(text: "1.25e1", value: .number(12.5), because: "a number"),
         Row(text: #""a\n\u00e9\ud83d\ude00""#, value: "a\né😀", because: "escapes, a pair"),
         Row(text: #"{"a":[1,{"b":null}]}"#, value: ["a": [1, ["b": nil]]], because: "nested"),
         Row(text: "[]", value: [], because: "empty"),
@@ -26,6 +26,9 @@ import Testing
         Row(text: #""\x""#, value: nil, because: "no such escape"),
         Row(text: "\"\u{1}\"", value: nil, because: "a control character"),
         Row(text: "1e999", value: nil, because: "not finite"),
+        Row(text: "9223372036854775807", value: .integer(.max), because: "all 64 bits"),
+        Row(text: #"{"\x":1}"#, value: nil, because: "an invalid escape in a key"),
+        Row(text: #"["\",]"]"#, value: ["\",]"], because: "punctuation in a string"),
         Row(text: "+1", value: nil, because: "a plus"),
         Row(text: String(repeating: "[", count: 20), value: nil, because: "too deep"),
     ]
@@ -33,7 +36,7 @@ import Testing
     @Test("each text is the value it writes, or none")
     func texts() {
         for row in Self.rows {
-            let value = try? JSONReader.read(Array(row.text.utf8))
+            let value = try? JSON(parsing: Array(row.text.utf8))
             #expect(value == row.value, "\(row.testDescription)")
         }
     }
@@ -42,7 +45,7 @@ import Testing
     func roundTrip() throws {
         for row in Self.rows {
             guard let value = row.value else { continue }
-            #expect(try JSONReader.read(Array(value.description.utf8)) == value)
+            #expect(try JSON(parsing: Array(value.description.utf8)) == value)
         }
         #expect(JSON.number(.infinity).description == "null")
         #expect(JSON.string("a\"\\\u{7f}").description == #""a\"\\\u007f""#)
@@ -55,7 +58,7 @@ import Testing
         for _ in 0..<20_000 {
             let count = Int.random(in: 0..<24, using: &generator)
             let bytes = (0..<count).map { _ in alphabet.randomElement(using: &generator) ?? 0 }
-            _ = try? JSONReader.read(bytes)
+            _ = try? JSON(parsing: bytes)
         }
     }
 }

@@ -33,7 +33,19 @@ enum Layers {
             "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MessageCoding",
             "MeshWire",
         ],
+        "HuddleConsole": ["Huddle", "MeshWire"],
+        "HuddleControl": [
+            "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
+            "MeshCrypto", "MessageCoding", "MeshWire",
+        ],
+        "HuddleLab": ["HuddleConsole", "HuddleControl", "Huddle", "MeshNet", "MeshWire"],
+        "HuddleBench": [
+            "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
+            "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
+            "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
+        ],
         "HuddleCommand": [
+            "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
             "MeshStore", "MeshFaults", "CBuildInfo", "CQREncode",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
@@ -60,6 +72,10 @@ enum Layers {
         "MeshStore": ["Glibc"],
         "MessageCoding": ["FoundationEssentials"],
         "Huddle": ["FoundationEssentials", "Synchronization"],
+        "HuddleConsole": ["Foundation", "Glibc", "Synchronization"],
+        "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
+        "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
+        "HuddleControl": ["Foundation", "FoundationEssentials"],
         "HuddleCommand": ["Foundation", "FoundationEssentials", "Glibc", "Synchronization"],
         "HuddleMedia": ["Foundation", "Observation", "Synchronization"],
         "Combine": ["Dispatch", "Foundation", "Synchronization"],
@@ -78,10 +94,13 @@ enum Layers {
     /// The files that may import a C library where their module's rule is one file, not all.
     static let wrappers: [String: Set<String>] = [
         "CConcurrency": ["Sources/API/HuddleTesting/GlobalJobs.swift"],
-        "CSodium": ["Sources/Core/MeshCrypto/Sodium.swift", "Sources/Core/MeshCrypto/SecretBytes.swift"],
+        "CSodium": [
+            "Sources/Core/MeshCrypto/Sodium.swift", "Sources/Core/MeshCrypto/SecretBytes.swift",
+        ],
         "Glibc": [
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
-            "Sources/CLI/HuddleCommand/",
+            "Sources/CLI/HuddleCommand/", "Sources/CLI/HuddleConsole/", "Sources/Lab/HuddleLab/",
+            "Sources/Lab/HuddleBench/",
         ],
     ]
 
@@ -97,9 +116,9 @@ enum Layers {
         "Sources/System/MeshStore/FileCalls.swift",
         "Sources/API/HuddleTesting/GlobalJobs.swift",
         // The command's own calls of the system: processes, signals, terminal.
-        "Sources/CLI/HuddleCommand/System/ChildProcess.swift",
-        "Sources/CLI/HuddleCommand/System/Signals.swift",
-        "Sources/CLI/HuddleCommand/System/SystemCalls.swift",
+        "Sources/CLI/HuddleConsole/ChildProcess.swift",
+        "Sources/CLI/HuddleConsole/Signals.swift",
+        "Sources/CLI/HuddleConsole/SystemCalls.swift",
         "Sources/CLI/HuddleCommand/SourceCommit.swift",
         "Sources/CLI/HuddleCommand/Terminal/QRCode.swift",
     ]

@@ -1,6 +1,8 @@
 import Glibc
 import Huddle
+import HuddleConsole
 import MeshCrypto
+import MeshStore
 import Synchronization
 
 /// The program `huddle`: finds the command, runs it, and turns failures into words and exit codes.
@@ -12,9 +14,12 @@ struct Main {
         let words = Array(CommandLine.arguments.dropFirst())
         // A simulation leaves nothing behind, so a signal may end it where it stands.
         if words.first != "sim" { Signals.hold() }
-        Hardening.apply()
+        ProcessHardening.apply()
         let code = await run(words)
-        exitProcess(code == ExitCode.success ? written() : code)
+        let status: Int32 = code == ExitCode.success ? written() : code
+        fflush(nil)
+        // Without destructors, which could wait for a thread.
+        _exit(status)
     }
 
     /// The exit code of a command that did its work: what nobody could read was not done.

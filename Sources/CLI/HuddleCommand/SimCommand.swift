@@ -1,7 +1,9 @@
 import Foundation
+import Huddle
+import HuddleConsole
+import HuddleLab
 import MeshSimulator
 import MeshWire
-import Synchronization
 
 /// `huddle sim`: seeds through the simulator, on all cores, printed in their order.
 enum SimCommand {
@@ -73,60 +75,12 @@ enum SimCommand {
     /// Runs the seeds on all cores and hands the reports out in the order of the seeds, to the end or,
     /// if that is asked for, to the first failure.
     static func forEachReport(_ options: SimOptions, _ body: (RunReport) -> Void) {
-        inOrder(
+        Parallel.inOrder(
             options.seeds,
             jobs: options.jobs,
             { options.layer.run(options.run($0)) },
             isLast: { options.endsAtFailure && $0.violation != nil },
             body: body
         )
-    }
-
-    /// Does the work of each number in `range` on `jobs` threads, and hands the results out in order,
-    /// to the end or to the one that `isLast`.
-    static func inOrder<Result: Sendable>(
-        _ range: ClosedRange<UInt64>,
-        jobs: Int,
-        _ work: @escaping @Sendable (UInt64) -> Result,
-        isLast: (Result) -> Bool = { _ in false },
-        body: (Result) -> Void
-    ) {
-        let shared = Mutex(Progress<Result>(next: range.lowerBound))
-        let ready = DispatchSemaphore(value: 0)
-        for index in 0..<jobs {
-            let thread = Thread {
-                while let number = shared.withLock({ $0.take(range.upperBound) }) {
-                    let result = work(number)
-                    shared.withLock { $0.done[number] = result }
-                    ready.signal()
-                }
-            }
-            thread.name = "sim-\(index)"
-            thread.stackSize = 8 << 20
-            thread.start()
-        }
-        for number in range {
-            var result = shared.withLock { $0.done.removeValue(forKey: number) }
-            while result == nil {
-                ready.wait()
-                result = shared.withLock { $0.done.removeValue(forKey: number) }
-            }
-            guard let result else { continue }
-            body(result)
-            // The threads that still run end with the process.
-            if isLast(result) { return }
-        }
-    }
-
-    private struct Progress<Result> {
-        var next: UInt64
-        var done: [UInt64: Result] = [:]
-        var isExhausted = false
-
-        mutating func take(_ last: UInt64) -> UInt64? {
-            guard !isExhausted, next <= last else { return nil }
-            defer { if next == last { isExhausted = true } else { next += 1 } }
-            return next
-        }
     }
 }

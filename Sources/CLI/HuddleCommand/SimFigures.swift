@@ -1,4 +1,6 @@
 import Foundation
+import HuddleConsole
+import HuddleLab
 import MeshSimulator
 import MeshWire
 
@@ -32,7 +34,7 @@ enum SimFigures {
         var result = FigureBatch.Result()
         var count = 0
         var missed = 0
-        SimCommand.inOrder(0...UInt64(batches.count - 1), jobs: options.jobs) {
+        Parallel.inOrder(0...UInt64(batches.count - 1), jobs: options.jobs) {
             batches[Int($0)].run()
         } body: { more in
             result.add(more)
@@ -98,8 +100,8 @@ enum SimFigures {
 
     private static var range: String {
         let delay = FigureNetwork.delay
-        return "\(number((delay.mean - delay.jitter).milliseconds)) to "
-            + number((delay.mean + delay.jitter).milliseconds)
+        return "\(significant((delay.mean - delay.jitter).milliseconds)) to "
+            + significant((delay.mean + delay.jitter).milliseconds)
     }
 
     private static func title(_ figure: Figure) -> String {
@@ -118,23 +120,20 @@ enum SimFigures {
     }
 
     private static func line(_ row: FigureRow) -> String {
-        func padded(_ text: String, _ width: Int) -> String {
-            text + String(repeating: " ", count: max(0, width - text.count))
-        }
         let samples = row.samples
-        var line = padded("n=\(row.nodes)", 6) + padded("\(row.network)", 13)
-        line += padded(title(row.figure), 27)
+        var line = "n=\(row.nodes)".padded(6) + "\(row.network)".padded(13)
+        line += title(row.figure).padded(27)
         if row.figure == .falseViews {
-            line += padded("\(samples.count) in \(number(samples.hours)) h", 34)
+            line += "\(samples.count) in \(significant(samples.hours)) h".padded(34)
         } else {
-            let three = [50, 99, 100].map { number(samples.percentile($0)) }
-            line += padded("\(three.joined(separator: " / ")) \(row.figure.unit)", 24)
-            line += padded("of \(samples.values.count)", 10)
+            let three = [50, 99, 100].map { significant(samples.percentile($0)) }
+            line += "\(three.joined(separator: " / ")) \(row.figure.unit)".padded(24)
+            line += "of \(samples.values.count)".padded(10)
         }
         if row.stuck > 0 { line += "\(row.stuck) timed out  " }
         if let goal = row.goal {
-            let median = goal.median.map { number($0) + " / " } ?? ""
-            line += padded("goal \(median)\(number(goal.most))", 16)
+            let median = goal.median.map { significant($0) + " / " } ?? ""
+            line += "goal \(median)\(significant(goal.most))".padded(16)
         }
         if row.goal != nil || !row.isKept { line += row.isKept ? "met" : "MISSED" }
         while line.hasSuffix(" ") { line.removeLast() }
@@ -166,11 +165,5 @@ enum SimFigures {
         let data = try? JSONSerialization.data(withJSONObject: object, options: [.sortedKeys])
         // Only numbers and texts stand in the object, so this cannot fail.
         return data.flatMap { String(data: $0, encoding: .utf8) } ?? "{}"
-    }
-
-    /// A number with as many digits as tell something.
-    static func number(_ value: Double) -> String {
-        if value == value.rounded() || value >= 100 { return "\(Int(value.rounded()))" }
-        return String(format: value < 0.1 ? "%.3f" : value < 10 ? "%.2f" : "%.1f", value)
     }
 }

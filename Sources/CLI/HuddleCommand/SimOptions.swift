@@ -1,11 +1,12 @@
 import Foundation
+import HuddleConsole
+import HuddleLab
 import MeshConsensus
 import MeshFaults
 import MeshSimulator
 
 /// The validated options of `huddle sim`.
 struct SimOptions: Sendable {
-    static let cores: Int = max(1, ProcessInfo.processInfo.activeProcessorCount)
     static let defaultLayer: SimulatedLayer = .engine
 
     let seeds: ClosedRange<UInt64>
@@ -53,7 +54,7 @@ struct SimOptions: Sendable {
         ]
         policy = try invocation.choice("--policy") { policies[$0] }
         layer = try invocation.choice("--layer", SimulatedLayer.init) ?? Self.defaultLayer
-        jobs = try invocation.number("--jobs", in: 1...256) ?? Self.cores
+        jobs = try invocation.number("--jobs", in: 1...256) ?? Parallel.cores
         isJSON = invocation.wantsJSON
         isLong = invocation.has("--long")
         rewrites = invocation.has("--rewrite")

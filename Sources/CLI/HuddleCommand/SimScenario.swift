@@ -1,4 +1,7 @@
 import Foundation
+import Huddle
+import HuddleConsole
+import HuddleLab
 import MeshSimulator
 import MeshWire
 
@@ -30,7 +33,7 @@ enum SimScenario {
         let scenarios = read
         var failures = 0
         var number = 0
-        SimCommand.inOrder(
+        Parallel.inOrder(
             0...UInt64(scenarios.count - 1),
             jobs: options.jobs,
             { tell(scenarios[Int($0)].scenario) },

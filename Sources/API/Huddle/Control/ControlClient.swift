@@ -7,17 +7,21 @@ import MeshWire
 /// thread, where nothing else runs.
 package final class ControlClient {
     private let socket: UnixClient
-    private var events: [JSON] = []
-    /// Asked now and then during a wait; `true` ends it with a failure of code `stopped`.
-    package var isInterrupted: () -> Bool = { false }
+    private var events: [ControlReply] = []
+    /// Called regularly during a wait, which it ends by throwing.
+    private let checkInterruption: () throws(ControlFailure) -> Void
     /// Answers that came while another was waited for.
-    private var answers: [Int64: JSON] = [:]
+    private var answers: [Int64: ControlReply] = [:]
     private var nextID: Int64 = 1
 
     /// Connects to the socket at `path`.
     ///
     /// Throws `notRunning` if nobody listens there, with what to do about it.
-    package init(path: String) throws(ControlFailure) {
+    package init(
+        path: String,
+        checkInterruption: @escaping () throws(ControlFailure) -> Void = {}
+    ) throws(ControlFailure) {
+        self.checkInterruption = checkInterruption
         do {
             socket = try UnixClient(path: path)
         } catch {
@@ -39,18 +43,12 @@ package final class ControlClient {
     /// The node's process.
     package var process: Int32 { socket.process }
 
-    /// Sends a request and waits for its answer; events that come meanwhile are kept.
-    package func request(
-        _ op: String,
-        _ members: [JSON.Member] = [],
-        within timeout: Duration = .seconds(15)
-    ) throws(ControlFailure) -> JSON {
-        let id = try send(op, members)
-        return try answer(to: id, op, within: timeout)
-    }
+    /// A request that has been sent.
+    package typealias Pending = (id: Int64, op: String)
 
-    /// Sends a request without waiting; ``answer(to:_:within:)`` takes its answer.
-    package func send(_ op: String, _ members: [JSON.Member] = []) throws(ControlFailure) -> Int64 {
+    /// Sends a request without waiting; ``answer(to:within:)`` takes its answer.
+    package func send(_ op: String, _ members: [JSON.Member] = []) throws(ControlFailure) -> Pending
+    {
         defer { nextID += 1 }
         let head = [JSON.Member("op", .string(op)), JSON.Member("id", .integer(nextID))]
         let line = Array(JSON.object(head + members).description.utf8)
@@ -66,33 +64,33 @@ package final class ControlClient {
         } catch {
             throw Self.closed
         }
-        return nextID
+        return (nextID, op)
     }
 
-    /// Waits for the answer to the request `id`.
+    /// Waits for the answer to a request; events that arrive first are kept.
+    @discardableResult
     package func answer(
-        to id: Int64,
-        _ op: String,
+        to request: Pending,
         within timeout: Duration = .seconds(15)
-    ) throws(ControlFailure) -> JSON {
+    ) throws(ControlFailure) -> ControlReply {
         let deadline = SystemClock.now() + timeout
         while true {
-            if let answer = answers.removeValue(forKey: id) {
-                guard let error = answer["error"] else { return answer }
-                throw ControlFailure(json: error)
+            if let answer = answers.removeValue(forKey: request.id) {
+                guard let error = answer.header.error else { return answer }
+                throw error
             }
             guard let line = try receiveLine(until: deadline) else { break }
-            if line["event"] != nil {
+            if line.header.event != nil {
                 events.append(line)
-            } else if let other = line["id"]?.whole {
+            } else if let other = line.header.id {
                 answers[other] = line
-            } else if let error = line["error"] {
-                throw ControlFailure(json: error)
+            } else if let error = line.header.error {
+                throw error
             }
         }
         throw ControlFailure(
             "timeOut",
-            "the node did not answer '\(op)' within \(timeout.components.seconds) s",
+            "the node did not answer '\(request.op)' within \(timeout.components.seconds) s",
             hint: "process \(process) is busy or stopped; resume it with 'kill -CONT "
                 + "\(process)' or terminate it with 'kill \(process)'",
             exit: 4
@@ -100,16 +98,16 @@ package final class ControlClient {
     }
 
     /// The next event of a subscription, or `nil` if none comes within `timeout`.
-    package func nextEvent(within timeout: Duration) throws(ControlFailure) -> JSON? {
+    package func nextEvent(within timeout: Duration) throws(ControlFailure) -> ControlReply? {
         if !events.isEmpty { return events.removeFirst() }
         return try receiveLine(until: SystemClock.now() + timeout)
     }
 
     /// The next line from the node, or `nil` if none comes before `deadline`.
-    private func receiveLine(until deadline: Instant) throws(ControlFailure) -> JSON? {
+    private func receiveLine(until deadline: Instant) throws(ControlFailure) -> ControlReply? {
         var line: [UInt8]?
         while true {
-            guard !isInterrupted() else { throw ControlFailure("stopped", "stopped") }
+            try checkInterruption()
             // At least what the socket's own time-out can tell from "for ever".
             let left = max(deadline - SystemClock.now(), .microseconds(10))
             do {
@@ -121,11 +119,7 @@ package final class ControlClient {
             }
         }
         guard let line else { throw Self.closed }
-        do {
-            return try JSONReader.read(line)
-        } catch {
-            throw ControlFailure("protocol", "the node's response is not valid JSON")
-        }
+        return try ControlReply(line)
     }
 
     private static let closed = ControlFailure(

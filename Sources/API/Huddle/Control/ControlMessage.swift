@@ -11,29 +11,10 @@ package enum ControlMessage {
     package static let connectionsMaximum = 32
     /// Requests of one connection that may wait for their answers.
     package static let pendingMaximum = 256
-
-    /// An answer that carries `members`.
-    package static func success(id: JSON?, _ members: [JSON.Member] = []) -> JSON {
-        var all = [JSON.Member("ok", true)] + members
-        if let id { all.append(JSON.Member("id", id)) }
-        return .object(all)
-    }
-
-    /// An answer that says why not.
-    package static func failure(id: JSON?, _ failure: ControlFailure) -> JSON {
-        var all = [JSON.Member("error", failure.json)]
-        if let id { all.append(JSON.Member("id", id)) }
-        return .object(all)
-    }
-
-    /// A line of a subscription.
-    package static func event(_ kind: String, _ members: [JSON.Member]) -> JSON {
-        .object([JSON.Member("event", .string(kind))] + members)
-    }
 }
 
 /// Why a request failed, in words for a person and a code for a program.
-package struct ControlFailure: Error, Hashable, Sendable {
+package struct ControlFailure: Error, Codable, Hashable, Sendable {
     /// A stable word, such as `noRoom`.
     package var code: String
     /// What went wrong and why, in one sentence without a stop.
@@ -59,25 +40,13 @@ package struct ControlFailure: Error, Hashable, Sendable {
         self.details = details
     }
 
-    /// The failure as the member `error` of an answer.
-    package var json: JSON {
-        .record([
-            "code": .string(code),
-            "message": .string(message),
-            "hint": hint.map(JSON.string),
-            "exit": .count(exit),
-            "details": details,
-        ])
-    }
-
-    /// The failure that an answer's member `error` tells of.
-    package init(json: JSON) {
-        self.init(
-            json["code"]?.text ?? "unknown",
-            json["message"]?.text ?? "the node rejected the request without giving a reason",
-            hint: json["hint"]?.text,
-            exit: Int32(clamping: json["exit"]?.whole ?? 1),
-            details: json["details"]
-        )
+    /// Decodes a failure; `exit` is absent from the output of `--json`.
+    package init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        code = try fields.decode(String.self, forKey: .code)
+        message = try fields.decode(String.self, forKey: .message)
+        hint = try fields.decodeIfPresent(String.self, forKey: .hint)
+        exit = try fields.decodeIfPresent(Int32.self, forKey: .exit) ?? 1
+        details = try fields.decodeIfPresent(JSON.self, forKey: .details)
     }
 }

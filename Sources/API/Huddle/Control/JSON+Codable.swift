@@ -1,7 +1,26 @@
 /// A JSON value as a program's own type encodes itself that has these fields.
 ///
 /// A whole number is an integer, any other one a `Double`; `null` is nil.
-extension JSON: Encodable {
+extension JSON: Codable {
+    package init(from decoder: any Decoder) throws {
+        let single = try decoder.singleValueContainer()
+        if single.decodeNil() {
+            self = .null
+        } else if let text = try? single.decode(String.self) {
+            self = .string(text)
+        } else if let number = try? single.decode(Double.self) {
+            let whole: Int64? = number == number.rounded() ? try? single.decode(Int64.self) : nil
+            self = whole.map(JSON.integer) ?? .number(number)
+        } else if let flag = try? single.decode(Bool.self) {
+            self = .bool(flag)
+        } else if (try? decoder.unkeyedContainer()) != nil {
+            self = .array(try single.decode([JSON].self))
+        } else {
+            let members: [Member] = try single.decode([String: JSON].self).map { Member($0, $1) }
+            self = .object(members.sorted { $0.key < $1.key })
+        }
+    }
+
     package func encode(to encoder: any Encoder) throws {
         switch self {
         case .null: try single(encoder) { try $0.encodeNil() }

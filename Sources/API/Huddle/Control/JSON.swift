@@ -2,8 +2,8 @@ import MeshWire
 
 /// A JSON value (RFC 8259); objects keep the order in which their members were given.
 ///
-/// Written here because a line of the control socket may come from anybody who holds the user's
-/// rights: the reader bounds depth and never traps, and the writer's output is the same on every run.
+/// For data without a fixed type, such as mpv properties and activity payloads, and for reports that
+/// are only printed. A decoded object has its members sorted by key.
 package enum JSON: Hashable, Sendable {
     case null
     case bool(Bool)

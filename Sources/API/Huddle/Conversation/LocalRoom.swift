@@ -12,15 +12,16 @@ package enum LocalRoom {
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(EligibilityDiagnosis) -> Node {
         guard let places = Places.ofUser else { throw .noRoom }
-        let link: String?
+        struct Invite: Decodable { let link: String }
+        let link: String
         do throws(ControlFailure) {
             let client = try ControlClient(path: places.controlSocket)
-            link = try client.request("invite.open", within: .seconds(5))["link"]?.text
+            let reply = try client.answer(to: client.send("invite.open"), within: .seconds(5))
+            link = try reply.decode(Invite.self).link
         } catch {
             if ["notRunning", "noRoom"].contains(error.code) { throw .noRoom }
             throw .refused(error.message)
         }
-        guard let link else { throw .noRoom }
         do {
             var configuration = configuration(places, adapt)
             // A room that stays on this machine is entered the same way.

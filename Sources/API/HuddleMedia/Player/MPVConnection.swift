@@ -139,9 +139,9 @@ package struct MPVConnection: Sendable {
     private static func read(_ line: [UInt8]) -> JSON? {
         let text = String(decoding: line, as: UTF8.self)
         // What is not JSON at all is counted by the caller.
-        if let value = try? JSONReader.read(Array(text.utf8)) { return value }
+        if let value = try? JSON(parsing: Array(text.utf8)) { return value }
         // Half a surrogate pair stands for a byte that is no UTF-8, and is no text itself.
         let whole = text.replacing(/\\u[dD][89a-fA-F][0-9a-fA-F]{2}/, with: "\\ufffd")
-        return whole == text ? nil : try? JSONReader.read(Array(whole.utf8))
+        return whole == text ? nil : try? JSON(parsing: Array(whole.utf8))
     }
 }

@@ -161,7 +161,7 @@ package final class PlayerMeter {
         let received = players[index].receive()
         guard !received.isClosed else { throw Silent(player: index) }
         // A name that is no UTF-8 spoils its line, and says nothing here.
-        let lines = received.lines.compactMap { try? JSONReader.read($0) }
+        let lines = received.lines.compactMap { try? JSON(parsing: $0) }
         touches[index].moves += lines.count {
             $0["event"]?.text == "seek" || $0["name"]?.text == "pause"
         }

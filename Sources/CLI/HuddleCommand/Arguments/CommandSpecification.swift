@@ -1,3 +1,6 @@
+import Huddle
+import HuddleConsole
+
 /// One option of a command, as the table of commands describes it.
 struct OptionSpecification: Sendable {
     /// The option's name with its two hyphens.

@@ -1,3 +1,5 @@
+import Huddle
+import HuddleConsole
 import MeshFaults
 
 /// A command line that was read without a mistake.

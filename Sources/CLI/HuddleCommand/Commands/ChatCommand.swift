@@ -1,5 +1,7 @@
 import Glibc
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle chat`: one line, or a conversation.
 enum ChatCommand {
@@ -9,16 +11,16 @@ enum ChatCommand {
         guard !text.trimmed.isEmpty else {
             throw .usage("the message is empty", command: "chat")
         }
-        let answer = try invocation.ask("chat.send", [.text("text", text)], within: .seconds(45))
-        invocation.show(answer, Style.dim(receipt(answer)))
-        let isHeard = answer["delivered"]?.elements?.isEmpty == false
+        let answer = try invocation.ask(.sendChat(text: text), within: .seconds(45))
+        try invocation.show(answer) { Style.dim(receipt($0)) }
+        let isHeard = try !answer.decode(ChatReceipt.self).delivered.isEmpty
         return isHeard ? ExitCode.success : ExitCode.unreachable
     }
 
     /// Who got a message, in words.
-    private static func receipt(_ answer: JSON) -> String {
-        let delivered = (answer["delivered"]?.elements ?? []).map { $0.text?.printable ?? "-" }
-        let missed = (answer["missed"]?.elements ?? []).map { $0.text?.printable ?? "-" }
+    private static func receipt(_ answer: ChatReceipt) -> String {
+        let delivered = answer.delivered.map(\.printable)
+        let missed = answer.missed.map(\.printable)
         var parts: [String] = []
         if !delivered.isEmpty { parts.append("delivered to \(delivered.joined(separator: ", "))") }
         if !missed.isEmpty { parts.append("not delivered to \(missed.joined(separator: ", "))") }
@@ -28,7 +30,7 @@ enum ChatCommand {
 
     private static func converse(_ invocation: Invocation) throws(Failure) -> Int32 {
         let client = try invocation.connect()
-        _ = try client.ask("subscribe", [.text("topic", "chat")], within: .seconds(30))
+        try client.ask(.subscribe(topic: "chat"), within: .seconds(30))
         if !invocation.wantsJSON, Terminal.isInteractive {
             Terminal.print(
                 Style.dim("joined the chat; type a line to send it, or press Ctrl-D to exit")
@@ -38,7 +40,7 @@ enum ChatCommand {
         var isOpen = true
         while true {
             if let signal = Signals.take() { return Signals.exitCode(signal) }
-            while let event = try client.event(within: .zero) { show(event, invocation) }
+            while let event = try client.nextEvent(within: .zero) { try show(event, invocation) }
             guard isOpen else { return ExitCode.success }
             let ready = waitReadable([client.descriptor, 0], within: .milliseconds(200))
             guard ready[1] else { continue }
@@ -48,7 +50,7 @@ enum ChatCommand {
                 typed.removeSubrange(...end)
                 guard !line.isEmpty else { continue }
                 do {
-                    _ = try client.ask("chat.send", [.text("text", line)], within: .seconds(45))
+                    try client.ask(.sendChat(text: line), within: .seconds(45))
                 } catch {
                     // A conversation goes on after one line that did not get through.
                     Terminal.log(Style.red(error.message))
@@ -58,21 +60,20 @@ enum ChatCommand {
         }
     }
 
-    private static func show(_ event: JSON, _ invocation: Invocation) {
-        guard !invocation.wantsJSON else { return Terminal.print(event.description) }
-        let name = event.shown("from")
-        switch event["event"]?.text {
-        case "chat":
-            let mine = event["isLocal"]?.flag == true
-            guard !mine || event["isHistory"]?.flag == true || !Terminal.isInteractive else {
+    private static func show(_ line: ControlReply, _ invocation: Invocation) throws(Failure) {
+        guard !invocation.wantsJSON else { return Terminal.print(line.json) }
+        let event: ChatEvent = try line.decode()
+        let name = event.from.printable
+        switch line.header.event.flatMap(EventKind.init) {
+        case .chat:
+            guard event.isLocal != true || event.isHistory == true || !Terminal.isInteractive else {
                 return
             }
-            Terminal.print("\(Style.cyan(name)): \(event.shown("text"))")
-        case "joined": Terminal.print(Style.dim("\(name) joined"))
-        case "left": Terminal.print(Style.dim("\(name) left"))
-        case "away": Terminal.print(Style.dim("\(name) is away"))
-        case "returned": Terminal.print(Style.dim("\(name) is back"))
-        case "view": Terminal.print(Style.dim(event.shown("text")))
+            Terminal.print("\(Style.cyan(name)): \(event.text.shown)")
+        case .joined: Terminal.print(Style.dim("\(name) joined"))
+        case .left: Terminal.print(Style.dim("\(name) left"))
+        case .away: Terminal.print(Style.dim("\(name) is away"))
+        case .returned: Terminal.print(Style.dim("\(name) is back"))
         default: break
         }
     }

@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import HuddleConsole
 
 /// `huddle up --detach`: starts the node as a process of its own and waits until it is ready.
 enum Detached {
@@ -41,8 +42,8 @@ enum Detached {
         log: String,
         asJSON: Bool
     ) throws(Failure) -> Int32 {
-        let line = readLine(descriptor, within: .seconds(30), child: child)
-        guard let line, let answer = parse(line) else {
+        let line = readLine(descriptor, within: .seconds(30))
+        guard let line, let answer = try? ControlReply(line) else {
             child.signal(SIGTERM)
             throw Failure(
                 "notReady",
@@ -50,23 +51,14 @@ enum Detached {
                 hint: "see the log at \(log)"
             )
         }
-        if let error = answer["error"] {
-            var failure = Failure(ControlFailure(json: error))
+        if var failure = answer.header.error {
             failure.exit = waitForExit(child) ?? failure.exit
             throw failure
         }
-        if asJSON {
-            Terminal.print(answer.description)
-        } else {
-            let greeting = Greeting(json: answer)
-            Terminal.print(greeting.text(isForeground: false, pid: answer["pid"]?.whole))
-        }
+        Terminal.print(
+            asJSON ? answer.json : try answer.decode(Greeting.self).text(isForeground: false)
+        )
         return ExitCode.success
-    }
-
-    private static func parse(_ line: [UInt8]) -> JSON? {
-        // What is no JSON is no answer; the caller says so.
-        try? JSONReader.read(line)
     }
 
     private static func waitForExit(_ child: ChildProcess) -> Int32? {
@@ -80,8 +72,7 @@ enum Detached {
     /// The line that the child writes; `nil` at its end, after the time, or on a signal.
     private static func readLine(
         _ descriptor: Int32,
-        within timeout: Duration,
-        child: ChildProcess
+        within timeout: Duration
     ) -> [UInt8]? {
         let deadline = ContinuousClock.now + timeout
         var line: [UInt8] = []

@@ -1,4 +1,6 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle invite`: a code and a link for one guest.
 enum InviteCommand {
@@ -6,30 +8,27 @@ enum InviteCommand {
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let client = try invocation.connect()
         if invocation.has("--close") {
-            _ = try client.ask("invite.close")
-            if invocation.wantsJSON {
-                Terminal.print(JSON.object([]).description)
-            } else {
-                Terminal.print("all invitations are closed")
-            }
+            try client.ask(.closeInvites)
+            Terminal.print(invocation.wantsJSON ? "{}" : "all invitations are closed")
             return ExitCode.success
         }
         guard !(invocation.has("--code") && invocation.has("--link")) else {
             throw .usage("--code and --link cannot be used together", command: "invite")
         }
         let waits = invocation.has("--wait")
-        if waits { _ = try client.ask("subscribe", [.text("topic", "invites")]) }
-        let answer = try client.ask("invite.open")
-        let code = answer.shown("code")
-        let link = answer.shown("link")
+        if waits { try client.ask(.subscribe(topic: "invites")) }
+        let reply = try client.ask(.openInvite)
+        let answer: InviteInfo = try reply.decode()
+        let code = answer.code.printable
+        let link = answer.link.printable
         if invocation.wantsJSON {
-            Terminal.print(answer.report.description)
+            Terminal.print(reply.json)
         } else if invocation.has("--link") {
             Terminal.print(link)
         } else if invocation.has("--code") {
             Terminal.print(code)
         } else {
-            let minutes = ((answer["secondsLeft"]?.whole ?? 600) + 59) / 60
+            let minutes = (answer.secondsLeft + 59) / 60
             Terminal.print("Run this on the other machine within \(minutes) minutes:")
             Terminal.print()
             Terminal.print("    huddle join \(Style.bold(code))")
@@ -45,28 +44,27 @@ enum InviteCommand {
             }
         }
         guard waits else { return ExitCode.success }
-        return try wait(client, code: code, asJSON: invocation.wantsJSON)
+        return try wait(client, slot: answer.slot, asJSON: invocation.wantsJSON)
     }
 
     private static func wait(
         _ client: ControlClient,
-        code: String,
+        slot: Int,
         asJSON: Bool
     ) throws(Failure) -> Int32 {
-        let slot = Int64(code.prefix(2))
         while true {
             if let signal = Signals.take() { return Signals.exitCode(signal) }
-            guard let event = try client.event(within: .milliseconds(100)),
-                event["slot"]?.whole == slot
-            else { continue }
-            if asJSON { Terminal.print(event.description) }
-            if event["event"]?.text == "inviteUsed" {
-                if !asJSON { Terminal.print("\(Style.green("✓")) \(event.shown("name")) joined") }
+            guard let line = try client.nextEvent(within: .milliseconds(100)) else { continue }
+            let event: InviteEvent = try line.decode()
+            guard event.slot == slot else { continue }
+            if asJSON { Terminal.print(line.json) }
+            if line.header.event == EventKind.inviteUsed.rawValue {
+                if !asJSON { Terminal.print("\(Style.green("✓")) \(event.name.shown) joined") }
                 return ExitCode.success
             }
             throw Failure(
                 "inviteBurned",
-                event.shown("reason"),
+                event.reason.shown,
                 hint: "run 'huddle invite' for a new invitation"
             )
         }

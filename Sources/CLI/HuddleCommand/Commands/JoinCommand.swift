@@ -1,5 +1,7 @@
 import Glibc
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle join`: enters a room with a code or a link.
 enum JoinCommand {
@@ -11,14 +13,12 @@ enum JoinCommand {
         do {
             _ = try Invitation(target)
         } catch {
-            var failure = Failure(ControlFailure(error))
+            var failure = Failure(error)
             if target.hasPrefix("huddle:"), !target.contains("&") {
                 failure.hint = "quote the link: the shell treats '&' as the end of a command"
             }
             throw failure
         }
-        var members: [JSON.Member] = [.text("target", target)]
-        if let near = invocation.value("--at") { members.append(.text("at", near)) }
         let client: ControlClient
         do {
             client = try invocation.connect()
@@ -34,13 +34,11 @@ enum JoinCommand {
             )
         }
         if !invocation.wantsJSON { Terminal.log("looking for the room…") }
-        let answer = try client.ask("room.join", members, within: .seconds(60))
-        let names = (answer["members"]?.elements ?? []).map { $0.text?.printable ?? "-" }
-        invocation.show(
-            answer,
-            "\(Style.green("✓")) joined room \(Style.bold(answer.shown("room"))) with "
-                + names.joined(separator: ", ")
-        )
+        let request: Request = .joinRoom(target: target, at: invocation.value("--at"))
+        try invocation.show(client.ask(request, within: .seconds(60))) { (answer: EnteredRoom) in
+            "\(Style.green("✓")) joined room \(Style.bold(answer.room.printable)) with "
+                + (answer.members ?? []).joined(separator: ", ").printable
+        }
         return ExitCode.success
     }
 

@@ -1,4 +1,6 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 import MeshCrypto
 import MeshStore
 import MeshWire
@@ -19,7 +21,7 @@ enum KeysCommand {
             let text =
                 "\(Style.green("✓")) created a new identity\n\(Style.bold(fingerprint))\n\(path)"
             report(invocation, ["fingerprint": .string(fingerprint), "path": .string(path)], text)
-        case "verify"?: try verify(invocation, path)
+        case "verify"?: return try verify(invocation)
         default:
             let identity = try load(path)
             let fingerprint = identity.nodeID.fingerprint
@@ -39,7 +41,7 @@ enum KeysCommand {
     }
 
     /// Compares a fingerprint, read aloud or pasted in groups, with the members and with our own.
-    private static func verify(_ invocation: Invocation, _ path: String) throws(Failure) {
+    private static func verify(_ invocation: Invocation) throws(Failure) -> Int32 {
         let text = invocation.operands.dropFirst().joined()
         guard let wanted = NodeID(fingerprint: text) else {
             throw .usage(
@@ -48,11 +50,10 @@ enum KeysCommand {
                 command: "keys"
             )
         }
-        let answer = try invocation.ask("keys.verify", [.text("fingerprint", wanted.fingerprint)])
-        let isLocal = answer["isLocal"]?.flag == true
-        let name = answer.shown("name")
-        let text2 = isLocal ? "this node" : "member \(Style.bold(name))"
-        report(invocation, answer.report, "\(Style.green("✓")) the fingerprint matches: \(text2)")
+        return try invocation.run(.verifyKey(fingerprint: wanted.fingerprint)) { (key: KeyOwner) in
+            let owner = key.isLocal ? "this node" : "member \(Style.bold(key.name.printable))"
+            return "\(Style.green("✓")) the fingerprint matches: \(owner)"
+        }
     }
 
     private static func load(_ path: String) throws(Failure) -> Identity {

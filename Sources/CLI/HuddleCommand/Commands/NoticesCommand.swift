@@ -1,11 +1,15 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle notices`: what others told the room, and the answers to their invitations.
 enum NoticesCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        guard let verb = invocation.operands.first else { return try list(invocation) }
-        var members = [JSON.Member("isAccepted", .bool(verb == "accept"))]
+        guard let verb = invocation.operands.first else {
+            return try invocation.run(.listNotices, list)
+        }
+        var chosen: JSON?
         if let number = invocation.operands.dropFirst().first {
             guard let number = Int64(number), number > 0 else {
                 throw .usage(
@@ -13,28 +17,33 @@ enum NoticesCommand {
                     command: "notices"
                 )
             }
-            members.append(JSON.Member("number", .integer(number)))
+            chosen = .integer(number)
         }
-        let answer = try invocation.ask("notices.answer", members)
+        let request: Request = .answerNotice(number: chosen, isAccepted: verb == "accept")
         let word = verb == "accept" ? "accepted" : "declined"
-        invocation.show(
-            answer,
-            "\(word): \(answer.shown("text")); \(answer.shown("who")) was notified"
-        )
-        return ExitCode.success
+        return try invocation.run(request) { (answer: AnsweredNotice) in
+            "\(word): \(answer.text); \(answer.who) was notified".printable
+        }
     }
 
-    private static func list(_ invocation: Invocation) throws(Failure) -> Int32 {
-        let answer = try invocation.ask("notices.list")
-        let notices = answer["notices"]?.elements ?? []
-        let lines = notices.map { notice in
-            let number = "\(notice["number"]?.whole ?? 0)".leading(4)
-            return "\(number)  \(NoticeLog.words(notice))"
-        }
-        invocation.show(
-            answer,
-            lines.isEmpty ? "no notices" : lines.joined(separator: "\n")
-        )
-        return ExitCode.success
+    /// Logs a notice, up to a limit that keeps members from filling a background node's log.
+    static func log(_ notice: NoticeInfo) {
+        let limit: Int = 1000
+        guard Terminal.isLog, notice.number >= limit else { return Terminal.log(text(notice)) }
+        guard notice.number == limit else { return }
+        Terminal.log("further notices are not logged; run 'huddle notices' to list the latest")
+    }
+
+    private static func list(_ answer: NoticeList) -> String {
+        let lines = answer.notices.map { "\(String($0.number).leading(4))  \(text($0))" }
+        return lines.isEmpty ? "no notices" : lines.joined(separator: "\n")
+    }
+
+    private static func text(_ notice: NoticeInfo) -> String {
+        guard notice.invitesTo != nil else { return "\(notice.who) \(notice.text)".printable }
+        let hint =
+            notice.isAnswered == true
+            ? "answered" : "start it with 'huddle notices accept \(notice.number)'"
+        return "\(notice.who) invited you to '\(notice.text)' (\(hint))".printable
     }
 }

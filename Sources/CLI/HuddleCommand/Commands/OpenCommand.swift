@@ -1,25 +1,27 @@
 import Foundation
 import GroupActivities
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle open`: shows the address that an activity names for those who lack its program, and opens it.
 enum OpenCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let session = try choose(
-            try invocation.ask("sessions")["sessions"]?.elements ?? [],
+            try invocation.ask(.sessions).decode(SessionList.self).sessions,
             invocation.operands.first
         )
-        let url = try check(session["fallbackURL"]?.text ?? "")
+        let url = try check(session.fallbackURL ?? "")
         if !invocation.wantsJSON {
-            Terminal.print("\(session.shown("activity")): \(Style.bold(url))")
+            Terminal.print("\(session.activity.printable): \(Style.bold(url))")
         }
         let isOpened = invocation.has("--yes") || !invocation.wantsJSON && asks()
         if isOpened { try open(url) }
         if !invocation.wantsJSON { Terminal.print(isOpened ? "opened" : "not opened") }
         if invocation.wantsJSON {
             let answer: JSON = [
-                "activity": .string(session["activity"]?.text ?? ""), "url": .string(url),
+                "activity": .string(session.activity), "url": .string(url),
                 "isOpened": .bool(isOpened),
             ]
             Terminal.print(answer.description)
@@ -28,10 +30,13 @@ enum OpenCommand {
     }
 
     /// The session that is meant: the one named, or the only one that has an address.
-    private static func choose(_ sessions: [JSON], _ name: String?) throws(Failure) -> JSON {
+    private static func choose(
+        _ sessions: [SessionInfo],
+        _ name: String?
+    ) throws(Failure) -> SessionInfo {
         let named = sessions.filter { session in
-            guard let name else { return session["fallbackURL"] != nil }
-            return session["activity"]?.text == name || session["id"]?.text?.hasPrefix(name) == true
+            guard let name else { return session.fallbackURL != nil }
+            return session.activity == name || session.id.hasPrefix(name)
         }
         guard let first = named.first else {
             throw Failure(
@@ -45,12 +50,12 @@ enum OpenCommand {
             throw .usage(
                 "\(named.count) sessions match",
                 hint: "specify one of: "
-                    + named.map { $0.shown("id").prefix(8) }.joined(separator: ", "),
+                    + named.map { $0.id.printable.prefix(8) }.joined(separator: ", "),
                 command: "open"
             )
         }
-        guard first["fallbackURL"] != nil else {
-            throw Failure("noAddress", "'\(first.shown("activity"))' has no web address")
+        guard first.fallbackURL != nil else {
+            throw Failure("noAddress", "'\(first.activity.printable)' has no web address")
         }
         return first
     }

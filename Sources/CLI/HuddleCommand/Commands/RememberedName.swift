@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Huddle
+import HuddleConsole
 
 /// The name that the last `huddle up --name NAME` gave this node, kept in `$XDG_STATE_HOME/huddle/name`.
 enum RememberedName {

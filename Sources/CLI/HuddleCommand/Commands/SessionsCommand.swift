@@ -1,32 +1,31 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle sessions`: what the room does together.
 enum SessionsCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let answer = try invocation.ask("sessions")
-        guard !invocation.wantsJSON else {
-            Terminal.print(answer.report.description)
-            return ExitCode.success
-        }
-        let sessions = answer["sessions"]?.elements ?? []
+        try invocation.run(.sessions, text)
+    }
+
+    private static func text(_ answer: SessionList) -> String {
+        let sessions = answer.sessions
         guard !sessions.isEmpty else {
-            Terminal.print("no active sessions; start one with 'huddle start IDENTIFIER'")
-            return ExitCode.success
+            return "no active sessions; start one with 'huddle start IDENTIFIER'"
         }
         var grid = Grid(["activity", "title", "lead", "participants", "session"])
         for session in sessions {
-            let participants = (session["participants"]?.elements ?? []).map { who in
-                who.shown("name") + (who["isPresent"]?.flag == false ? " (away)" : "")
+            let participants = session.participants.map { who in
+                who.name.printable + (who.isPresent ? "" : " (away)")
             }
             grid.add([
-                session.shown("activity"), session.shown("title"),
-                session.shown("lead"),
+                session.activity.printable, session.title.shown,
+                session.lead.shown,
                 participants.isEmpty ? "none" : participants.joined(separator: ", "),
-                String(session.shown("id").prefix(8)),
+                String(session.id.printable.prefix(8)),
             ])
         }
-        Terminal.print(grid.text)
-        return ExitCode.success
+        return grid.text
     }
 }

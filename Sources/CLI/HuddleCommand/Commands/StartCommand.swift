@@ -1,5 +1,7 @@
 import Glibc
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle start`: starts an activity for the programs that know it.
 enum StartCommand {
@@ -11,18 +13,17 @@ enum StartCommand {
                 command: "start"
             )
         }
-        var members = [JSON.Member.text("activity", invocation.operands[0])]
-        if let title = invocation.value("--title") { members.append(.text("title", title)) }
-        members.append(JSON.Member("payload", try payload(invocation)))
-        let answer = try invocation.connect().ask("activity.start", members)
-        invocation.show(
-            answer,
-            answer["isNew"]?.flag == false
-                ? "already running: \(answer.shown("activity"))"
-                : "started \(answer.shown("activity")); the session is offered to programs "
-                    + "that support this activity"
+        let request: Request = .startActivity(
+            activity: invocation.operands[0],
+            title: invocation.value("--title"),
+            payload: try payload(invocation)
         )
-        return ExitCode.success
+        return try invocation.run(request) { (answer: StartedActivity) in
+            !answer.isNew
+                ? "already running: \(answer.activity.printable)"
+                : "started \(answer.activity.printable); the session is offered to programs "
+                    + "that support this activity"
+        }
     }
 
     /// The activity's value: the file's, or an object of the texts given.
@@ -31,6 +32,7 @@ enum StartCommand {
         guard let path = invocation.value("--payload") else {
             var members: [JSON.Member] = []
             for field in fields { members.append(try pair(field)) }
+            guard Set(members.map(\.key)).count == members.count else { throw .repeatedKey }
             return .object(members)
         }
         if let field = fields.first {
@@ -47,7 +49,7 @@ enum StartCommand {
         guard parts.count == 2, !parts[0].isEmpty else {
             throw .usage("'\(field.printable)' is not of the form KEY=VALUE", command: "start")
         }
-        return .text(String(parts[0]), String(parts[1]))
+        return JSON.Member(String(parts[0]), .string(String(parts[1])))
     }
 
     /// The JSON of a file; `-` is the standard input.
@@ -76,13 +78,14 @@ enum StartCommand {
             throw Failure("file", "\(name) is larger than \(limit) bytes", exit: ExitCode.usage)
         }
         do {
-            return try JSONReader.read(bytes)
+            return try JSON(parsing: bytes, uniqueKeys: true)
         } catch {
             let reason =
                 switch error {
-                case .unexpected(let offset): "syntax error at byte \(offset)"
+                case .syntax: "syntax error"
+                case .repeatedKey: throw Failure.repeatedKey
                 case .tooDeep(let offset):
-                    "nesting exceeds \(JSONReader.depthMaximum) levels at byte \(offset)"
+                    "nesting exceeds \(JSON.depthMaximum) levels at byte \(offset)"
                 }
             throw Failure("file", "\(name) is not valid JSON: \(reason)", exit: ExitCode.usage)
         }

@@ -1,59 +1,54 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// `huddle status`: this node, its room, who leads, which sessions run.
 enum StatusCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let status = try invocation.ask("status")
-        guard !invocation.wantsJSON else {
-            Terminal.print(status.report.description)
-            return ExitCode.success
-        }
-        Terminal.print(text(status))
-        return ExitCode.success
+        try invocation.run(.status, text)
     }
 
     /// The status as a person reads it.
-    static func text(_ status: JSON) -> String {
-        let node = status["node"] ?? .null
+    private static func text(_ status: Status) -> String {
+        let node = status.node
         var lines = [
-            "\(label("node"))\(Style.bold(node.shown("name")))  "
-                + "\(node.shown("fingerprint").prefix(8))  UDP \(node["port"]?.whole ?? 0)  "
-                + "pid \(node["pid"]?.whole ?? 0)  up \(uptime(node))"
+            "\(label("node"))\(Style.bold(node.name.printable))  "
+                + "\(node.fingerprint.printable.prefix(8))  UDP \(node.port)  "
+                + "pid \(node.pid)  up \(uptime(node.uptime))"
         ]
-        for peer in status["incompatible"]?.elements ?? [] {
+        for peer in status.incompatible ?? [] {
             lines.append(
-                "\(Style.yellow("warning")) \(peer.shown("address")) uses protocol version "
-                    + "\(peer["protocolVersion"]?.whole ?? 0); this node uses version "
-                    + "\(node["protocolVersion"]?.whole ?? 0)"
+                "\(Style.yellow("warning")) \(peer.address.printable) uses protocol version "
+                    + "\(peer.protocolVersion); this node uses version "
+                    + "\(node.protocolVersion ?? 0)"
             )
         }
-        guard let room = status["room"], room != .null else {
+        guard let room = status.room else {
             lines.append(
                 "\(label("room"))none; run 'huddle join CODE', or 'huddle down' and 'huddle "
                     + "up --room NAME'"
             )
             return (lines + faults(status)).joined(separator: "\n")
         }
-        let phase = room.shown("phase")
-        guard phase != "left" else {
-            lines.append("\(label("room"))none: \(Style.yellow(room.shown("reason")))")
+        guard room.phase != .left else {
+            lines.append("\(label("room"))none: \(Style.yellow(room.reason.shown))")
             return (lines + faults(status)).joined(separator: "\n")
         }
-        guard phase != "connecting" else {
-            let name = room["name"]?.text ?? ""
+        guard room.phase != .connecting else {
+            let name = room.name ?? ""
             let sought =
                 name.isEmpty ? "the inviting node's room" : "room \(Style.bold(name.printable))"
             lines.append("\(label("room"))none yet: looking for \(sought)")
             return (lines + faults(status)).joined(separator: "\n")
         }
-        let all = room["members"]?.elements ?? []
-        let members = all.filter { $0["isPresent"]?.flag == true }
-        let away = all.filter { $0["isPresent"]?.flag != true }
-        var head = "\(label("room"))\(Style.bold(room.shown("name")))  "
+        let all = room.members ?? []
+        let members = all.filter { $0.isPresent }
+        let away = all.filter { !$0.isPresent }
+        var head = "\(label("room"))\(Style.bold(room.name.shown))  "
         head += "\(members.count) \(members.count == 1 ? "member" : "members")  "
-        head += "view \(room["epoch"]?.text ?? "none")"
-        if let isPrimary = room["isPrimary"]?.flag {
+        head += "view \(room.epoch ?? "none")"
+        if let isPrimary = room.isPrimary {
             head += "  "
             head +=
                 isPrimary
@@ -61,34 +56,31 @@ enum StatusCommand {
                 : Style.yellow("not the primary partition")
                     + "; if no member is missing, run 'huddle adopt'"
         }
-        if let have = room["suspended"]?["have"]?.whole,
-            let need = room["suspended"]?["need"]?.whole
-        {
-            head += "  " + Style.yellow("suspended: \(have) reachable, \(need) required")
-        } else if room["epoch"]?.text == nil {
+        if let quorum = room.suspended {
+            head +=
+                "  " + Style.yellow("suspended: \(quorum.have) reachable, \(quorum.need) required")
+        } else if room.epoch == nil {
             head += "  " + Style.yellow("suspended: no reachable member has the room's state")
             head += "; if all members were down at once, run 'huddle adopt'"
         }
         lines.append(head)
         for member in members { lines.append("        " + line(member)) }
         lines += absences(away)
-        for session in status["sessions"]?.elements ?? [] {
-            let participants = session["participants"]?.elements ?? []
+        for session in status.sessions {
             // The node's own sessions bear its name in front.
-            let activity = session.shown("activity").replacing(
+            let activity = session.activity.printable.replacing(
                 "huddle.",
                 with: "",
                 maxReplacements: 1
             )
-            let names = participants.map { $0.shown("name") }.joined(separator: ", ")
+            let names = session.participants.map { $0.name.printable }.joined(separator: ", ")
             lines.append("\(label("session"))\(activity)  \(names)")
         }
-        let invites = status["invites"]?.elements ?? []
-        if !invites.isEmpty {
-            let slots = invites.map { $0.text ?? "-" }.joined(separator: ", ")
+        if !status.invites.isEmpty {
+            let slots = status.invites.joined(separator: ", ")
             lines.append("\(label("open"))invitation \(slots)")
         }
-        if let count = room["conflicts"]?.whole, count > 0 {
+        if let count = room.conflicts, count > 0 {
             let things = count == 1 ? "1 conflict" : "\(count) conflicts"
             lines.append(
                 "\(label("open"))\(Style.yellow(things)) after a merge; run 'huddle values "
@@ -99,43 +91,42 @@ enum StatusCommand {
     }
 
     /// Who is away: each in a line of its own, or all in one if they are many.
-    private static func absences(_ away: [JSON]) -> [String] {
+    private static func absences(_ away: [Status.Member]) -> [String] {
         guard away.count > 4 else { return away.map { "        " + line($0) } }
-        let counts = Dictionary(grouping: away) { $0.shown("name") }.mapValues(\.count)
+        let counts = Dictionary(grouping: away) { $0.name.printable }.mapValues(\.count)
         let names = counts.sorted { $0.key < $1.key }.map { name, count in
             count == 1 ? name : "\(name) (\(count))"
         }
         return ["        \(Style.dim("○")) \(away.count) away: \(names.joined(separator: ", "))"]
     }
 
-    private static func line(_ member: JSON) -> String {
-        let isPresent = member["isPresent"]?.flag ?? false
-        let isLeader = member["isLeader"]?.flag ?? false
+    private static func line(_ member: Status.Member) -> String {
+        let isPresent = member.isPresent
+        let isLeader = member.isLeader
         let mark = isLeader ? Style.yellow("★") : isPresent ? Style.green("●") : Style.dim("○")
         var line =
-            "\(mark) \(member.shown("name").padded(20)) \(member.shown("fingerprint").prefix(8))"
+            "\(mark) \(member.name.printable.padded(20)) \(member.fingerprint.printable.prefix(8))"
         if isLeader { line += "  leader" }
-        if member["isLocal"]?.flag == true { line += "  this node" }
+        if member.isLocal { line += "  this node" }
         if !isPresent { line += "  away" }
         return line
     }
 
-    private static func faults(_ status: JSON) -> [String] {
-        guard let faults = status["faults"] else { return [] }
+    private static func faults(_ status: Status) -> [String] {
+        guard let faults = status.faults else { return [] }
         var parts: [String] = []
-        if let text = faults["conditions"]?.text, !text.isEmpty { parts.append(text) }
-        for rule in faults["rules"]?.elements ?? [] {
-            parts.append("\(FaultCommand.conditionsText(rule)) to \(rule.shown("to"))")
+        if !faults.conditions.isEmpty { parts.append(faults.conditions) }
+        for rule in faults.rules {
+            parts.append("\(FaultCommand.conditionsText(rule)) to \(rule.to.printable)")
         }
-        let cuts = (faults["cuts"]?.elements ?? []).compactMap(\.text)
+        let cuts = faults.cuts
         if !cuts.isEmpty { parts.append("cut off: \(cuts.joined(separator: ", "))") }
         return ["\(Style.red("fault".padded(8)))\(parts.joined(separator: "; "))"]
     }
 
     private static func label(_ text: String) -> String { Style.dim(text.padded(8)) }
 
-    private static func uptime(_ node: JSON) -> String {
-        let seconds = node["uptime"]?.whole ?? 0
+    private static func uptime(_ seconds: Int64) -> String {
         if seconds < 120 { return "\(seconds) s" }
         return seconds < 7200 ? "\(seconds / 60) min" : "\(seconds / 3600) h"
     }
@@ -145,33 +136,27 @@ enum StatusCommand {
 enum PeersCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let answer = try invocation.ask("peers")
-        guard !invocation.wantsJSON else {
-            Terminal.print(answer.report.description)
-            return ExitCode.success
-        }
-        let peers = answer["peers"]?.elements ?? []
-        guard !peers.isEmpty else {
-            Terminal.print("no peers; run 'huddle invite' to invite one")
-            return ExitCode.success
-        }
+        try invocation.run(.peers, text)
+    }
+
+    private static func text(_ answer: PeerList) -> String {
+        guard !answer.peers.isEmpty else { return "no peers; run 'huddle invite' to invite one" }
         var grid = Grid([
             "", "name", "fingerprint", "address", "state", "rtt", "lost", "sent", "received",
         ])
-        for peer in peers {
+        for peer in answer.peers {
             grid.add([
-                peer["isLeader"]?.flag == true ? Style.yellow("★") : " ",
-                peer.shown("name"),
-                String(peer.shown("fingerprint").prefix(8)),
-                peer.shown("address"),
-                peer["via"]?.text.map { "via \($0)" } ?? peer.shown("state"),
-                peer["rttMilliseconds"]?.double.map { "\(decimals($0, 1)) ms" } ?? "-",
-                peer["lossPercent"]?.double.map { "\(decimals($0, 1)) %" } ?? "-",
-                peer["datagramsSent"]?.whole.map(String.init) ?? "-",
-                peer["datagramsReceived"]?.whole.map(String.init) ?? "-",
+                peer.isLeader ? Style.yellow("★") : " ",
+                peer.name.printable,
+                String(peer.fingerprint.printable.prefix(8)),
+                peer.address.shown,
+                peer.via.map { "via \($0.printable)" } ?? peer.state.printable,
+                peer.rttMilliseconds.map { "\(decimals($0, 1)) ms" } ?? "-",
+                peer.lossPercent.map { "\(decimals($0, 1)) %" } ?? "-",
+                peer.datagramsSent.map(String.init) ?? "-",
+                peer.datagramsReceived.map(String.init) ?? "-",
             ])
         }
-        Terminal.print(grid.text)
-        return ExitCode.success
+        return grid.text
     }
 }

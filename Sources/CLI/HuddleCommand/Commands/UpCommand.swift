@@ -1,5 +1,8 @@
 import Glibc
 import Huddle
+import HuddleConsole
+import HuddleControl
+import MeshCrypto
 import MeshEngine
 import MeshFaults
 import MeshStore
@@ -90,7 +93,13 @@ enum UpCommand {
         let server: ControlServer
         let greeting: Greeting
         do {
-            server = try ControlServer(node: node, path: path) { ending.end(ExitCode.success) }
+            server = try ControlServer(
+                node: node,
+                path: path,
+                version: Usage.version,
+                onNotice: NoticesCommand.log,
+                onDown: { ending.end(ExitCode.success) }
+            )
             try await server.start()
             greeting = try await enterRoom(invocation, node)
             let isUnused = await node.wasAlwaysAlone
@@ -103,10 +112,10 @@ enum UpCommand {
         }
         ending.followSignals()
         if let readiness = try Readiness(invocation) {
-            readiness.tell(greeting.json)
+            readiness.tell(JSON(encoding: greeting))
             Terminal.log(greeting.logLine)
         } else if invocation.wantsJSON {
-            Terminal.print(greeting.json.description)
+            Terminal.print(JSON(encoding: greeting).description)
         } else {
             Terminal.print(greeting.text(isForeground: true))
         }
@@ -158,54 +167,34 @@ enum UpCommand {
 }
 
 /// What a node says when it is up.
-struct Greeting: Sendable {
+struct Greeting: Codable, Sendable {
     var name: String
     var fingerprint: String
     var port: UInt16
-    var room: String?
+    var pid: Int32 = getpid()
+    @Nullable var room: String?
     var isNew = false
     var others: [String] = []
 
     init(node: Node) {
         name = node.configuration.displayName
-        fingerprint = fingerprintText(node.id)
+        fingerprint = node.id.fingerprint
         port = node.port
-    }
-
-    init(json: JSON) {
-        name = json["name"]?.text ?? ""
-        fingerprint = json["fingerprint"]?.text ?? ""
-        port = UInt16(clamping: json["port"]?.whole ?? 0)
-        room = json["room"]?.text
-        isNew = json["isNew"]?.flag ?? false
-        others = (json["others"]?.elements ?? []).compactMap(\.text)
-    }
-
-    var json: JSON {
-        [
-            "name": .string(name),
-            "fingerprint": .string(fingerprint),
-            "port": .count(port),
-            "pid": .count(getpid()),
-            "room": room.map(JSON.string) ?? .null,
-            "isNew": .bool(isNew),
-            "others": .array(others.map(JSON.string)),
-        ]
     }
 
     /// The first line of a background node's log.
     var logLine: String {
         let place = room.map { isNew ? "new room \($0.printable)" : "room \($0.printable)" }
         return
-            "\(name.printable) is up: \(fingerprint.prefix(8)), UDP \(port), pid \(getpid()), "
+            "\(name.printable) is up: \(fingerprint.prefix(8)), UDP \(port), pid \(pid), "
             + (place ?? "no room")
     }
 
-    func text(isForeground: Bool, pid: Int64? = nil) -> String {
+    func text(isForeground: Bool) -> String {
         let short = fingerprint.prefix(8)
         var head = "\(Style.green("✓")) \(Style.bold(name.printable)) is up"
         head += "  \(short)  UDP \(port)"
-        if let pid { head += "  pid \(pid)" }
+        if !isForeground { head += "  pid \(pid)" }
         var lines = [head]
         if let room {
             let shown = Style.bold(room.isEmpty ? "(name not known yet)" : room.printable)

@@ -1,4 +1,6 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 // `huddle values conflicts`: what a merge could not join, and the word that settles it.
 extension ValuesCommand {
@@ -16,9 +18,7 @@ extension ValuesCommand {
         if let name = options.first {
             throw .usage("\(name) cannot be used with 'values conflicts'", command: "values")
         }
-        var members: [JSON.Member] = []
-        if let session = invocation.value("--session") { members.append(.text("session", session)) }
-        if invocation.has("--local") { members.append(JSON.Member("local", true)) }
+        let (session, local) = (invocation.value("--session"), invocation.has("--local"))
         guard words.first != nil else {
             guard !invocation.has("--about") else {
                 throw .usage(
@@ -26,24 +26,24 @@ extension ValuesCommand {
                     command: "values"
                 )
             }
-            let answer = try invocation.ask("values.conflicts", members)
-            invocation.show(answer, text(answer))
-            return ExitCode.success
+            return try invocation.run(.listConflicts(session: session, local: local), text)
         }
         guard words.first == "ack", words.count == (about == "value" ? 2 : 1) else {
             let form = about == "value" ? "ack KEY" : "ack --about \(about)"
             throw .usage("expected 'huddle values conflicts \(form)'", command: "values")
         }
-        members += [.text("about", about), .text("key", words.dropFirst().first ?? "")]
-        let answer = try invocation.ask("values.acknowledge", members)
-        invocation.show(answer, "acknowledged")
+        let key: String? = words.dropFirst().first
+        let reply = try invocation.ask(
+            .acknowledgeConflict(key: key, about: about, session: session, local: local)
+        )
+        Terminal.print(invocation.wantsJSON ? reply.json : "acknowledged")
         return ExitCode.success
     }
 
     /// The conflicts as a person reads them: one paragraph each.
-    static func text(_ answer: JSON) -> String {
-        let conflicts = answer["conflicts"]?.elements ?? []
-        let unlisted = answer["unlisted"]?.whole ?? 0
+    static func text(_ answer: ConflictList) -> String {
+        let conflicts = answer.conflicts
+        let unlisted = answer.unlisted
         var paragraphs = conflicts.map(paragraph)
         if paragraphs.isEmpty { paragraphs.append("no conflicts") }
         if unlisted > 0 {
@@ -54,10 +54,10 @@ extension ValuesCommand {
         return paragraphs.joined(separator: "\n")
     }
 
-    private static func paragraph(_ conflict: JSON) -> String {
-        let about = conflict.shown("about")
-        let session = conflict.shown("activity")
-        var head = Style.bold(about == "value" ? conflict.shown("key") : about)
+    private static func paragraph(_ conflict: ConflictInfo) -> String {
+        let about = conflict.about.printable
+        let session = conflict.activity.shown
+        var head = Style.bold(about == "value" ? conflict.key.printable : about)
         if about != "value" || session != "huddle.room" {
             let name = session.replacing("huddle.", with: "", maxReplacements: 1)
             head += Style.dim("  session \(name)")
@@ -65,28 +65,29 @@ extension ValuesCommand {
         var grid = Grid()
         grid.add([
             Style.dim("  before"),
-            value(conflict["base"]?["value"], nothing: "(unset or unknown)"),
+            value(conflict.base.value, nothing: "(unset or unknown)"),
         ])
-        grid.add(line("kept", conflict["kept"] ?? .null, about))
-        for side in conflict["lost"]?.elements ?? [] { grid.add(line("lost", side, about)) }
+        grid.add(line("kept", conflict.kept, about))
+        for side in conflict.lost { grid.add(line("lost", side, about)) }
         return about == "ending"
             ? "\(head)\n  one partition ended the session; it remains active because the "
                 + "other kept using it"
             : "\(head)\n\(grid.text)"
     }
 
-    private static func line(_ word: String, _ side: JSON, _ about: String) -> [String] {
-        let author = side["author"]?.text.map { "by \($0.printable)" } ?? ""
+    private static func line(_ word: String, _ side: ConflictInfo.Side, _ about: String) -> [String]
+    {
+        let author = side.author.map { "by \($0.printable)" } ?? ""
         let nothing = about == "value" ? "(deleted)" : "-"
-        return [Style.dim("  \(word)"), value(side["value"], nothing: nothing), Style.dim(author)]
+        return [Style.dim("  \(word)"), value(side.value, nothing: nothing), Style.dim(author)]
     }
 
-    private static func value(_ content: JSON?, nothing: String) -> String {
+    private static func value(_ content: JSON, nothing: String) -> String {
         switch content {
-        case .string(let text)?: text.printable
-        case .integer(let sum)?: String(sum)
-        case .array(let elements)?:
-            "{\(elements.map { $0.text?.printable ?? "-" }.joined(separator: ", "))}"
+        case .string(let text): text.printable
+        case .integer(let sum): String(sum)
+        case .array(let elements):
+            "{\(elements.map(\.text.shown).joined(separator: ", "))}"
         default: Style.dim(nothing)
         }
     }

@@ -1,4 +1,6 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 import MeshWire
 
 /// `huddle values`: the room's shared values.
@@ -25,49 +27,57 @@ enum ValuesCommand {
         guard verb != "set" || argumentsAreUTF8() else {
             throw .usage("the key and the value must be valid UTF-8", command: "values")
         }
-        var members: [JSON.Member] = [.text("session", invocation.value("--session") ?? "room")]
-        if words.count > 1 { members.append(.text("key", words[1])) }
-        if words.count > 2 { members.append(.text("value", words[2])) }
-        members += try expectation(invocation, verb: verb)
-        if invocation.has("--local") { members.append(JSON.Member("local", true)) }
-        guard verb != "watch" else { return try watch(invocation, members) }
-        let answer: JSON
-        do {
-            answer = try invocation.ask("values.\(verb)", members)
-        } catch {
-            guard invocation.has("--if-absent"), error.code == "conflict" else { throw error }
-            var failure = error
-            failure.message = "the key already has a value"
-            throw failure
-        }
-        guard !invocation.wantsJSON else {
-            Terminal.print(answer.report.description)
-            return ExitCode.success
-        }
+        try checkExpectation(invocation, verb: verb)
+        let (session, local) = (invocation.value("--session"), invocation.has("--local"))
+        let (old, revision) = (invocation.value("--expect"), invocation.value("--if-revision"))
         switch verb {
-        case "get": show(answer, terminator: invocation.has("--no-newline") ? "" : "\n")
-        case "list": list(answer)
-        case "set":
-            Terminal.print(Style.dim("revision ") + answer.shown("revision"))
-        default: Terminal.print("deleted")
+        case "watch": return try watch(invocation, session: session, key: words.dropFirst().first)
+        case "list": return try invocation.run(.listValues(session: session, local: local), list)
+        case "get":
+            let reply = try invocation.ask(.getValue(key: words[1], session: session, local: local))
+            if invocation.wantsJSON {
+                Terminal.print(reply.json)
+            } else {
+                show(try reply.decode(), terminator: invocation.has("--no-newline") ? "" : "\n")
+            }
+            return ExitCode.success
+        case "delete":
+            return try invocation.run(
+                .deleteValue(key: words[1], session: session, expect: old, ifRevision: revision)
+            ) { (_: WrittenValue) in "deleted" }
+        default:
+            let request: Request = .setValue(
+                key: words[1],
+                value: words[2],
+                session: session,
+                ifAbsent: invocation.has("--if-absent"),
+                expect: old,
+                ifRevision: revision
+            )
+            do {
+                return try invocation.run(request) { (written: WrittenValue) in
+                    Style.dim("revision ") + written.revision.shown
+                }
+            } catch {
+                guard invocation.has("--if-absent"), error.code == "conflict" else { throw error }
+                var failure = error
+                failure.message = "the key already has a value"
+                throw failure
+            }
         }
-        return ExitCode.success
     }
 
     /// Writes a value: escaped to a terminal, and byte for byte to anything else.
-    private static func show(_ answer: JSON, terminator: String) {
-        let text = answer["value"]?.text ?? ""
+    private static func show(_ answer: ValueInfo, terminator: String) {
+        let text = answer.value ?? ""
         guard !Terminal.isScreen else { return Terminal.show(text.printableLines + terminator) }
-        let binary = answer["encoding"]?.text == "hex" ? bytes(hexadecimal: text) : nil
+        let binary = answer.encoding == "hex" ? bytes(hexadecimal: text) : nil
         Terminal.write((binary ?? Array(text.utf8)) + terminator.utf8)
     }
 
-    private static func expectation(
-        _ invocation: Invocation,
-        verb: String
-    ) throws(Failure) -> [JSON.Member] {
+    private static func checkExpectation(_ invocation: Invocation, verb: String) throws(Failure) {
         let names = ["--if-revision", "--expect", "--if-absent"].filter(invocation.has)
-        guard let name = names.first else { return [] }
+        guard let name = names.first else { return }
         guard names.count == 1 else {
             throw .usage(
                 "specify only one of \(names.joined(separator: " and "))",
@@ -77,56 +87,45 @@ enum ValuesCommand {
         guard verb == "set" || verb == "delete" && name != "--if-absent" else {
             throw .usage("\(name) cannot be used with 'values \(verb)'", command: "values")
         }
-        switch name {
-        case "--if-revision":
-            let text = invocation.value(name) ?? ""
-            guard Revision(text) != nil else {
-                throw .usage(
-                    "'\(text.printable)' is not a valid revision",
-                    hint: "run 'huddle values get KEY --json' to see the current revision",
-                    command: "values"
-                )
-            }
-            return [.text("ifRevision", text)]
-        case "--expect": return [.text("expect", invocation.value(name) ?? "")]
-        default: return [JSON.Member("ifAbsent", true)]
+        if let text = invocation.value("--if-revision"), Revision(text) == nil {
+            throw .usage(
+                "'\(text.printable)' is not a valid revision",
+                hint: "run 'huddle values get KEY --json' to see the current revision",
+                command: "values"
+            )
         }
     }
 
-    private static func list(_ answer: JSON) {
-        let values = answer["values"]?.elements ?? []
+    private static func list(_ answer: ValueList) -> String {
+        let values = answer.values
         guard !values.isEmpty else {
-            return Terminal.print("no values; set one with 'huddle values set KEY VALUE'")
+            return "no values; set one with 'huddle values set KEY VALUE'"
         }
         var grid = Grid()
         for value in values {
             grid.add([
-                Style.bold(value.shown("key")), value.shown("value"),
-                Style.dim(value.shown("revision")),
+                Style.bold(value.key.printable), value.value.shown,
+                Style.dim(value.revision.shown),
             ])
         }
-        Terminal.print(grid.text)
+        return grid.text
     }
 
     /// Prints each change as it comes, until a signal or the node's end.
     private static func watch(
         _ invocation: Invocation,
-        _ members: [JSON.Member]
+        session: String?,
+        key: String?
     ) throws(Failure) -> Int32 {
         let client = try invocation.connect()
-        _ = try client.ask("subscribe", [.text("topic", "values")] + members)
+        try client.ask(.subscribe(topic: "values", session: session, key: key))
         while true {
             if let signal = Signals.take() { return Signals.exitCode(signal) }
-            guard let event = try client.event(within: .milliseconds(100)) else { continue }
-            if invocation.wantsJSON {
-                Terminal.print(event.description)
-            } else if event["value"] == .null {
-                Terminal.print("\(Style.bold(event.shown("key"))) \(Style.dim("deleted"))")
-            } else {
-                Terminal.print(
-                    "\(Style.bold(event.shown("key"))) \(event.shown("value"))  "
-                        + Style.dim(event.shown("revision"))
-                )
+            guard let event = try client.nextEvent(within: .milliseconds(100)) else { continue }
+            try invocation.show(event) { (change: ValueInfo) in
+                let key: String = Style.bold(change.key.printable)
+                guard let value = change.value else { return "\(key) \(Style.dim("deleted"))" }
+                return "\(key) \(value.printable)  \(Style.dim(change.revision.shown))"
             }
         }
     }

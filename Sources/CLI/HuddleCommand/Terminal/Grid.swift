@@ -1,3 +1,5 @@
+import HuddleConsole
+
 /// Lines of cells in aligned columns.
 struct Grid {
     private var lines: [[String]] = []

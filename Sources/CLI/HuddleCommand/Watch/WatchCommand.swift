@@ -1,4 +1,5 @@
 import Huddle
+import HuddleConsole
 import HuddleMedia
 
 /// `huddle watch`: a film with others, each with a copy of their own.

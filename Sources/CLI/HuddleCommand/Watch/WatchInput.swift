@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import HuddleConsole
 import HuddleMedia
 
 /// What is typed at `huddle watch`: single keys at a terminal, lines from a program.

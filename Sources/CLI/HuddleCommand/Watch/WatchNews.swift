@@ -1,3 +1,4 @@
+import HuddleConsole
 import MeshPlayback
 import MeshWire
 

@@ -1,4 +1,6 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 import HuddleMedia
 import MeshFaults
 import MeshPlayback
@@ -66,7 +68,7 @@ struct WatchPlan {
         do {
             return try Invitation(text)
         } catch {
-            throw Failure(ControlFailure(error))
+            throw Failure(error)
         }
     }
 

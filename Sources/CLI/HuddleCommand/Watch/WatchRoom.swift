@@ -1,4 +1,6 @@
 import Huddle
+import HuddleConsole
+import HuddleControl
 
 /// The way of `huddle watch` into a room.
 struct WatchRoom {
@@ -52,7 +54,7 @@ struct WatchRoom {
             return WatchRoom(node: node, room: room, isNew: false)
         } catch {
             await node.stop()
-            throw Failure(ControlFailure(error))
+            throw Failure(error)
         }
     }
 }

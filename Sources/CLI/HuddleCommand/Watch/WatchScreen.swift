@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import HuddleConsole
 
 /// The terminal of `huddle watch`: lines that stay, and one below them that changes; or JSON, a line an event.
 @MainActor
@@ -16,7 +17,7 @@ final class WatchScreen {
 
     /// A line for people; programs get it as an event of its own.
     func note(_ line: String, style: Style? = nil) {
-        guard !isJSON else { return tell("notice", [.text("text", line)]) }
+        guard !isJSON else { return tell("notice", ["text": .string(line)]) }
         let line = line.printable
         say(style?(line) ?? line)
     }
@@ -30,9 +31,11 @@ final class WatchScreen {
     }
 
     /// An event for programs.
-    func tell(_ event: String, _ members: [JSON.Member]) {
+    func tell(_ event: String, _ body: JSON) {
         guard isJSON else { return }
-        Terminal.print(JSON.object([.text("event", event)] + members).description)
+        Terminal.print(
+            JSON.object([.init("event", .string(event))] + (body.members ?? [])).description
+        )
     }
 
     /// What is on just now.

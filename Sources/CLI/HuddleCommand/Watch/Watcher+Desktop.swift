@@ -1,4 +1,5 @@
 import Huddle
+import HuddleConsole
 import HuddleMedia
 import MeshNet
 import MeshPlayback

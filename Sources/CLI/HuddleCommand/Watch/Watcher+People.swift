@@ -1,4 +1,5 @@
 import Huddle
+import HuddleConsole
 import HuddleMedia
 import MeshNet
 import MeshPlayback
@@ -34,7 +35,7 @@ extension Watcher {
             let invite = try await place.room.invite()
             screen.say("To join, others run this with their own copy of the file:")
             screen.say("    huddle watch FILE --join \(Style.bold(invite.code))")
-            screen.tell("invite", [.text("code", invite.code), .text("link", invite.link)])
+            screen.tell("invite", ["code": .string(invite.code), "link": .string(invite.link)])
         } catch {
             screen.note(error.description, style: .yellow)
         }
@@ -120,29 +121,23 @@ extension Watcher {
         screen.tell(
             "status",
             [
-                .text("participant", "\(view.participant)"),
-                JSON.Member("isLeader", .bool(leader == place.node.id)),
-                .text("phase", phase.word),
-                .text("state", own),
-                JSON.Member("position", .number(seconds(state.position))),
-                JSON.Member("duration", .number(seconds(state.duration))),
-                JSON.Member("errorMilliseconds", state.error.map(JSON.milliseconds) ?? .null),
-                JSON.Member(
-                    "clockMilliseconds",
-                    (host.link.clock?.uncertainty).map(JSON.milliseconds) ?? .null
-                ),
-                JSON.Member(
-                    "members",
-                    .array(
-                        members.map {
-                            [
-                                "name": .string(news.name($0.participant)),
-                                "state": .string(condition($0, view)),
-                                "errorMilliseconds": errors.others[$0.participant]
-                                    .map(JSON.milliseconds) ?? .null,
-                            ]
-                        }
-                    )
+                "participant": .string("\(view.participant)"),
+                "isLeader": .bool(leader == place.node.id),
+                "phase": .string(phase.word),
+                "state": .string(own),
+                "position": .number(seconds(state.position)),
+                "duration": .number(seconds(state.duration)),
+                "errorMilliseconds": state.error.map(JSON.milliseconds) ?? .null,
+                "clockMilliseconds": (host.link.clock?.uncertainty).map(JSON.milliseconds) ?? .null,
+                "members": .array(
+                    members.map {
+                        [
+                            "name": .string(news.name($0.participant)),
+                            "state": .string(condition($0, view)),
+                            "errorMilliseconds": errors.others[$0.participant]
+                                .map(JSON.milliseconds) ?? .null,
+                        ]
+                    }
                 ),
             ]
         )

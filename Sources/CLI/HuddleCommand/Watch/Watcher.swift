@@ -1,4 +1,5 @@
 import Huddle
+import HuddleConsole
 import HuddleMedia
 import MeshNet
 import MeshPlayback
@@ -185,7 +186,7 @@ final class Watcher {
         }
         let copy = programme.items[index]
         if programme.items.count > 1 { announce("now playing: \(copy.title)") }
-        screen.tell("item", [.text("title", copy.title)])
+        screen.tell("item", ["title": .string(copy.title)])
         host.load(copy.source, as: item, card: copy.card)
     }
 

@@ -1,0 +1,43 @@
+import FoundationEssentials
+
+/// One line received from a node: a response or an event.
+package struct ControlReply: Sendable {
+    /// The members that any line may have.
+    package struct Header: Decodable, Sendable {
+        let id: Int64?
+        package let event: String?
+        package let error: ControlFailure?
+    }
+
+    package let header: Header
+    private let line: [UInt8]
+
+    package init(_ line: [UInt8]) throws(ControlFailure) {
+        self.line = line
+        header = try Self.decode(line)
+    }
+
+    /// The line as the node wrote it, without a response's leading `ok` and trailing `id`.
+    package var json: String {
+        guard let id = header.id else { return String(decoding: line, as: UTF8.self) }
+        let body = line.dropFirst(#"{"ok":true,"#.count).dropLast(#","id":\#(id)}"#.count)
+        return "{\(String(decoding: body, as: UTF8.self))}"
+    }
+
+    /// Decodes the body, or throws the failure that the line reports.
+    package func decode<Body: Decodable>(_: Body.Type = Body.self) throws(ControlFailure) -> Body {
+        if let error = header.error { throw error }
+        return try Self.decode(line)
+    }
+
+    private static func decode<Body: Decodable>(_ line: [UInt8]) throws(ControlFailure) -> Body {
+        do {
+            return try JSONDecoder().decode(Body.self, from: Data(line))
+        } catch {
+            throw ControlFailure(
+                "protocol",
+                "the node's response is not valid JSON of the expected form"
+            )
+        }
+    }
+}

@@ -1,0 +1,66 @@
+import Huddle
+import HuddleConsole
+import HuddleControl
+
+/// Where the node's control socket is, and whether a node listens there.
+enum ControlSocketPath {
+    /// The path that an invocation speaks of: `--socket`, `HUDDLE_SOCKET`, or the user's own.
+    static func path(_ invocation: Invocation) throws(Failure) -> String {
+        if let path = invocation.value("--socket") ?? environment("HUDDLE_SOCKET") { return path }
+        return try places().controlSocket
+    }
+
+    /// The places of this user.
+    static func places() throws(Failure) -> Places {
+        guard let places = Places.ofUser else {
+            throw Failure(
+                "noHome",
+                "cannot locate your home directory: HOME is not set",
+                hint: "set HOME, or XDG_DATA_HOME, XDG_STATE_HOME and XDG_CACHE_HOME",
+                exit: ExitCode.unsupported
+            )
+        }
+        return places
+    }
+
+    /// Whether somebody answers at the user's own socket.
+    static var isServed: Bool {
+        guard let path = environment("HUDDLE_SOCKET") ?? Places.ofUser?.controlSocket else {
+            return false
+        }
+        // Why nobody answers does not matter here: the first steps are shown then.
+        return (try? ControlClient(path: path)) != nil
+    }
+}
+
+extension Invocation {
+    /// A connection to the node that this invocation speaks of.
+    func connect() throws(Failure) -> ControlClient {
+        try ControlClient(path: ControlSocketPath.path(self), checkInterruption: Signals.check)
+    }
+
+    /// Sends one request to the node.
+    func ask(
+        _ request: Request,
+        within timeout: Duration = .seconds(15)
+    ) throws(Failure) -> ControlReply {
+        try connect().ask(request, within: timeout)
+    }
+
+    /// Prints a reply: unchanged under `--json`, otherwise as `text` formats it.
+    func show<Body: Decodable>(_ reply: ControlReply, _ text: (Body) -> String) throws(Failure) {
+        Terminal.print(wantsJSON ? reply.json : text(try reply.decode()))
+    }
+
+    /// Sends one request, prints the response and returns the exit code.
+    func run<Body: Decodable>(_ request: Request, _ text: (Body) -> String) throws(Failure) -> Int32
+    {
+        try show(ask(request), text)
+        return ExitCode.success
+    }
+}
+
+extension String? {
+    /// The text, made safe for a terminal; `-` if there is none.
+    var shown: String { self?.printable ?? "-" }
+}

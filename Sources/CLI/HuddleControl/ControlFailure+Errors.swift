@@ -1,0 +1,83 @@
+import GroupActivities
+package import Huddle
+
+// What the node's errors are in the words of the control socket.
+extension ControlFailure {
+    /// An activity payload that repeats a key.
+    package static let repeatedKey: ControlFailure = ControlFailure(
+        "encoding",
+        "the activity cannot be encoded: a key has two values",
+        exit: 2
+    )
+
+    /// A malformed request.
+    static func request(_ message: String) -> ControlFailure {
+        ControlFailure("request", message, exit: 2)
+    }
+
+    /// Converts any error that a request handler throws.
+    init(describing error: any Error) {
+        switch error {
+        case let error as ControlFailure: self = error
+        case let error as HuddleError: self.init(error)
+        case let error as JoinError: self.init(error)
+        case let error as MessengerError: self.init(error)
+        case let error as ValueError: self.init(error)
+        case JSONError.repeatedKey: self = .repeatedKey
+        case ActivationError.tooLarge(let field, let size, let limit):
+            self.init(
+                "tooLarge",
+                "the activity's \(field) is too large: \(size) bytes, the limit is \(limit)",
+                exit: 2
+            )
+        case ActivationError.encoding(let what, let path):
+            self.init("encoding", "the activity cannot be encoded at '\(path)': \(what)", exit: 2)
+        case let error as CampaignError:
+            self.init("campaign", error.errorDescription ?? "\(error)", exit: 2)
+        default: self.init("encoding", "\(error)", exit: 2)
+        }
+    }
+
+    /// The failure in the words of the control socket.
+    private init(_ error: HuddleError) {
+        let exit: Int32 = error.kind == .timedOut ? 4 : 1
+        self.init(error.kind.code, error.description, hint: error.hint, exit: exit)
+    }
+
+    package init(_ error: JoinError) {
+        self.init(error.code, error.description, hint: error.hint, exit: error.exitCode)
+    }
+
+    private init(_ error: MessengerError) {
+        let code =
+            switch error {
+            case .tooLarge: "tooLarge"
+            case .badChannel: "badChannel"
+            case .tooManyValues: "tooManyValues"
+            case .sessionInvalidated: "notJoined"
+            case .encoding: "encoding"
+            case .notDelivered: "notDelivered"
+            case .deadlineExceeded: "deadlineExceeded"
+            case .cancelled: "cancelled"
+            }
+        self.init(code, error.description)
+    }
+
+    private init(_ error: ValueError) {
+        switch error {
+        case .failed(let inner): self.init(inner)
+        case .conflict(let current):
+            self.init(
+                "conflict",
+                error.description,
+                hint: current == nil
+                    ? "create it with 'huddle values set KEY VALUE --if-absent'"
+                    : "read the current value with 'huddle values get KEY', then try again",
+                details: ["current": current.map { .string($0.description) } ?? .null]
+            )
+        case .tooLarge: self.init("tooLarge", error.description)
+        case .full: self.init("full", error.description)
+        case .wrongKind: self.init("wrongKind", error.description)
+        }
+    }
+}

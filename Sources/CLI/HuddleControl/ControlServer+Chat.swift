@@ -1,0 +1,204 @@
+import Huddle
+import MeshWire
+
+/// The chat of a node: the newest lines, and whether the node takes part.
+struct ChatRoom {
+    /// The name of the standing session.
+    static let name = "chat"
+    /// Lines kept for those who look later.
+    static let kept = 200
+
+    var session: Session?
+    /// Whether an attempt to take part is under way.
+    var isEntering = false
+    var history: [ChatEvent] = []
+
+    mutating func keep(_ line: ChatEvent) {
+        var line: ChatEvent = line
+        line.isHistory = true
+        history.append(line)
+        if history.count > Self.kept { history.removeFirst(history.count - Self.kept) }
+    }
+}
+
+extension ControlServer {
+    // MARK: Subscriptions
+
+    func subscribe(_ id: Int, to topic: String, session: String?, key: String?) async throws {
+        switch topic {
+        case "chat":
+            _ = try await enterChat()
+            let connection = connection(id)
+            connection?.topics.insert(topic)
+            connection?.owed += chat.history.map { Line.event(.chat, $0) }
+        case "room", "invites", "notices":
+            _ = try await requireRoom()
+            connection(id)?.topics.insert(topic)
+        case "values":
+            try await subscribeValues(id, session: session, key: key)
+        default:
+            throw ControlFailure(
+                "request",
+                "unknown topic '\(topic)'; use chat, invites, notices, room or values",
+                exit: 2
+            )
+        }
+    }
+
+    private func subscribeValues(_ id: Int, session: String?, key: String?) async throws {
+        let changes = try await readValues(session, true).changes()
+        let topic = "values \(id) \(key ?? "")"
+        connection(id)?.topics.insert(topic)
+        let task = Task {
+            for await change in changes where key == nil || change.key == key {
+                self.publish(topic, .value, ValueInfo(change.key, change.value))
+            }
+        }
+        connection(id)?.tasks.append(task)
+    }
+
+    // MARK: Chat
+
+    func sendChat(_ text: String) async throws -> ChatReceipt {
+        guard text.utf8.count <= 8192 else {
+            throw ControlFailure("tooLarge", "a chat message must be at most 8192 bytes", exit: 2)
+        }
+        let session = try await enterChat()
+        await waitForListeners(session)
+        let own = await session.localParticipant
+        let others = await session.participants.filter { $0.id != own?.id }
+        record(ChatEvent(from: node.configuration.displayName, text: text, isLocal: true))
+        // Who is away seldom comes back while somebody waits for the prompt.
+        let patience: Duration = others.allSatisfy(\.isPresent) ? .seconds(30) : .seconds(5)
+        var missed: Set<ParticipantID> = []
+        do {
+            try await session.send(Array(text.utf8), on: "text", deadline: patience)
+        } catch {
+            switch error {
+            case .notDelivered(let failures): missed = Set(failures.keys)
+            case .deadlineExceeded(let undelivered): missed = undelivered
+            default: throw error
+            }
+        }
+        func names(_ list: [Participant]) -> [String] { list.map { shown($0.name, $0.node) } }
+        return ChatReceipt(
+            delivered: names(others.filter { !missed.contains($0.participantID) }),
+            missed: names(others.filter { missed.contains($0.participantID) })
+        )
+    }
+
+    /// Waits until every present member takes part, for at most 2 s: they enter by themselves.
+    private func waitForListeners(_ session: Session) async {
+        for _ in 0..<40 {
+            let listeners = Set(await session.participants.map(\.node))
+            let present = await node.members.filter(\.isPresent).map(\.node)
+            guard !present.allSatisfy(listeners.contains) else { return }
+            // Cancelled means that nobody waits for this any more; the message goes out all the same.
+            try? await Task.sleep(for: .milliseconds(50))
+        }
+    }
+
+    /// Takes part in the room's chat, which is started if it is not there.
+    func enterChat() async throws -> Session {
+        if let session = chat.session, await session.localParticipant != nil { return session }
+        let room = try await requireRoom()
+        let session = try await room.standingSession(ChatRoom.name)
+        guard chat.session == nil else { return session }
+        chat.session = session
+        let messages = await session.messages(on: "text")
+        let changes = await session.participantChanges()
+        watch { await $0.hear(messages) }
+        watch { await $0.hear(changes) }
+        return session
+    }
+
+    private func hear(_ messages: MailboxSequence<Message>) async {
+        for await message in messages {
+            let from = await chat.session?.participants.first { $0.participantID == message.from }
+            let name = from.map { shown($0.name, $0.node) } ?? "somebody"
+            let text = String(decoding: message.payload, as: UTF8.self)
+            record(ChatEvent(from: name, text: text, isLocal: false))
+        }
+        // The session is over; the next line starts a new one.
+        chat.session = nil
+    }
+
+    private func hear(_ changes: MailboxSequence<ParticipantChange>) async {
+        for await change in changes {
+            switch change {
+            case .joined(let participant): announce(.joined, participant)
+            case .away(let participant): announce(.away, participant)
+            case .returned(let participant): announce(.returned, participant)
+            case .left(let participant): announce(.left, participant)
+            case .lead, .profile: break
+            }
+        }
+    }
+
+    private func announce(_ kind: EventKind, _ participant: Participant) {
+        guard participant.node != node.id else { return }
+        publish("chat", kind, ChatEvent(from: shown(participant.name, participant.node)))
+    }
+
+    private func record(_ line: ChatEvent) {
+        chat.keep(line)
+        publish("chat", .chat, line)
+    }
+
+    // MARK: The room
+
+    /// Follows the node's room: into the chat when there is one, and news to whoever listens.
+    func followRoom() async {
+        let updates = await node.updates()
+        for await update in updates {
+            switch update {
+            case .inviteUsed(let slot, let guest):
+                let name = shown(await node.name(of: guest), guest)
+                publish("invites", .inviteUsed, InviteEvent(slot: slot, name: name))
+            case .inviteBurned(let slot, let reason):
+                publish("invites", .inviteBurned, InviteEvent(slot: slot, reason: reason))
+            case .view(let view): await publishView(view)
+            case .merged(let summary):
+                let event = MergeEvent(
+                    applied: summary.applied,
+                    joined: summary.joined,
+                    superseded: summary.superseded,
+                    conflicting: summary.conflicting,
+                    duplicate: summary.duplicate,
+                    isComplete: summary.isComplete
+                )
+                publish("room", .merged, event)
+            case .conflictFound(let conflict): publish("room", .conflict, await describe(conflict))
+            case .conflictSettled(let session, let subject, let key):
+                publish("room", .settled, describe(session, subject, key))
+            case .left:
+                // What was said there stays there.
+                chat = ChatRoom()
+            default: break
+            }
+            await followChat()
+        }
+    }
+
+    /// Everybody in the room hears the chat, once somebody has begun one.
+    private func followChat() async {
+        guard chat.session == nil, !chat.isEntering, let room = await node.room else { return }
+        for session in await room.sessions
+        where await node.activity(of: session.id) == "huddle.\(ChatRoom.name)" {
+            chat.isEntering = true
+            // Not now is not never: the next update tries again.
+            _ = try? await enterChat()
+            chat.isEntering = false
+        }
+    }
+
+    private func publishView(_ view: RoomView) async {
+        var event = ViewEvent(
+            epoch: view.epoch.description,
+            size: view.members.count,
+            isUsable: view.isUsable
+        )
+        if let leader = view.leader { event.leader = shown(await node.name(of: leader), leader) }
+        publish("room", .view, event)
+    }
+}

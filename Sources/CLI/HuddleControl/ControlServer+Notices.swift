@@ -1,0 +1,82 @@
+import Huddle
+import MeshWire
+
+/// The newest notices of the room, as the node of `huddle up` keeps and shows them.
+struct NoticeLog {
+    struct Entry {
+        var number: Int
+        var notice: Notice
+        var isAnswered = false
+
+        var info: NoticeInfo {
+            var info: NoticeInfo = NoticeInfo(number: number, who: notice.who, text: notice.text)
+            switch notice.subject {
+            case .event(let session, _): info.session = hexadecimal(session.bytes)
+            case .invitation(_, let activity):
+                (info.invitesTo, info.isAnswered) = (activity, isAnswered)
+            case .answer: break
+            }
+            return info
+        }
+    }
+
+    /// Notices kept for those who look later.
+    static let kept = 64
+
+    private(set) var entries: [Entry] = []
+    private var last = 0
+
+    /// Keeps a notice and says what is told of it.
+    mutating func keep(_ notice: Notice) -> NoticeInfo {
+        last += 1
+        let entry = Entry(number: last, notice: notice)
+        entries.append(entry)
+        if entries.count > Self.kept { entries.removeFirst(entries.count - Self.kept) }
+        return entry.info
+    }
+
+    /// The invitation of this number, or the newest that was not answered.
+    func invitation(_ number: Int?) -> Entry? {
+        entries.last { entry in
+            guard case .invitation = entry.notice.subject else { return false }
+            return number.map { entry.number == $0 } ?? !entry.isAnswered
+        }
+    }
+
+    mutating func noteAnswer(_ number: Int) {
+        guard let index = entries.firstIndex(where: { $0.number == number }) else { return }
+        entries[index].isAnswered = true
+    }
+}
+
+extension ControlServer {
+    /// Shows what members of the room tell all others, as long as the node runs.
+    func followNotices() async {
+        for await notice in await node.notices(of: nil) {
+            if case .answer = notice.subject { continue }
+            let shown = notices.keep(notice)
+            onNotice(shown)
+            publish("notices", .notice, shown)
+        }
+    }
+
+    func answerNotice(_ number: Int?, accepting: Bool) async throws -> AnsweredNotice {
+        let room = try await requireRoom()
+        guard let entry = notices.invitation(number) else {
+            throw ControlFailure(
+                "noInvitation",
+                number.map { "no such invitation: \($0)" }
+                    ?? "there is no invitation to answer",
+                hint: "run 'huddle notices' to list the notices"
+            )
+        }
+        do {
+            try await room.answer(entry.notice, accepting: accepting)
+        } catch {
+            guard case .notDelivered(let failures) = error, failures.isEmpty else { throw error }
+            throw ControlFailure("gone", "'\(entry.notice.who)' is no longer in the room")
+        }
+        notices.noteAnswer(entry.number)
+        return AnsweredNotice(who: entry.notice.who, text: entry.notice.text)
+    }
+}

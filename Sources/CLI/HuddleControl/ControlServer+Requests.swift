@@ -1,0 +1,126 @@
+import FoundationEssentials
+import Huddle
+import MeshCrypto
+import MeshWire
+
+extension ControlServer {
+    /// Executes a request, and returns the body of its response if it has one.
+    func perform(_ request: Request, on connection: Int) async throws -> (any Encodable)? {
+        switch request {
+        case .status: return await status()
+        case .peers: return try await peers()
+        case .sessions: return SessionList(sessions: await sessions())
+        case .down: return await down()
+        case .subscribe(let topic, let session, let key):
+            try await subscribe(connection, to: topic, session: session, key: key)
+        case .createRoom(let name):
+            return EnteredRoom(room: try await node.createRoom(named: name).name)
+        case .joinRoom(let target, let address): return try await joinRoom(target, at: address)
+        case .adoptPrimary: return try await adoptPrimary()
+        case .leaveRoom: return try await leaveRoom()
+        case .openInvite: return try await openInvite()
+        case .closeInvites: await node.closeInvites()
+        case .setFault(let cut, let to, let conditions):
+            return try await setFault(conditions, to: to ?? [], cut: cut ?? [])
+        case .clearFaults(let cutsOnly):
+            if cutsOnly == true { await node.heal() } else { await node.clearFaults() }
+            return await listFaults()
+        case .listFaults: return await listFaults()
+        case .verifyKey(let fingerprint): return try await verify(fingerprint)
+        case .sendChat(let text): return try await sendChat(text)
+        case .getValue(let key, let session, let local):
+            guard let value = try await readValues(session, local)[key] else { throw noValue(key) }
+            return ValueInfo(key, value)
+        case .listValues(let session, let local):
+            let all = try await readValues(session, local).all
+            return ValueList(values: all.map { ValueInfo($0.key, $0.value) })
+        case .setValue(let key, let value, let session, let absent, let old, let revision):
+            return try await setValue(key, value, in: session, if: expect(absent, old, revision))
+        case .deleteValue(let key, let session, let absent, let old, let revision):
+            return try await deleteValue(key, in: session, if: expect(absent, old, revision))
+        case .listConflicts(let session, let local): return try await listConflicts(session, local)
+        case .acknowledgeConflict(let key, let about, let session, let local):
+            return try await acknowledge(key ?? "", about: about ?? "value", session, local)
+        case .listNotices: return NoticeList(notices: notices.entries.map(\.info))
+        case .answerNotice(let number, let isAccepted):
+            return try await answerNotice(
+                number?.whole.map { Int($0) },
+                accepting: isAccepted == true
+            )
+        case .startActivity(let activity, let title, let payload):
+            return try await startActivity(activity, title: title, payload: payload ?? [:])
+        case .startSession(let activity): return try await describe(requireRoom().start(activity))
+        case .joinSession(let name):
+            let session: Session = try await session(name)
+            try await session.join()
+            return await describe(session)
+        case .leaveSession(let name): try await session(name).leave()
+        case .endSession(let name): try await session(name).end()
+        case .openMessages(let session, let channel, let lane):
+            try await openMessages(readerKey(session, channel, lane), on: connection)
+        case .listMessages(let session, let channel, let lane):
+            return try await listMessages(readerKey(session, channel, lane), on: connection)
+        case .sendMessage(let name, let channel, let lane, let text, let size, let key, let latest):
+            let session: Session = try await session(name)
+            let payload: [UInt8] = try padded(text, to: size?.whole ?? 0)
+            if lane == "fast" {
+                let key: UInt64 = UInt64(clamping: key?.whole ?? 0)
+                try await session.sendFast(
+                    payload,
+                    on: channel ?? "",
+                    key: key,
+                    latest: latest == true
+                )
+            } else {
+                try await session.send(payload, on: channel ?? "")
+            }
+        }
+        return nil
+    }
+
+    private func down() async -> Shutdown {
+        // The room that the next 'up' goes back to, which need not be one that this node is in.
+        let room = await node.roomToResume()
+        let isLost = await holdsValuesAlone()
+        onDown()
+        return Shutdown(
+            pid: ProcessInfo.processInfo.processIdentifier,
+            resumes: room,
+            losesValues: isLost
+        )
+    }
+
+    /// Whether the room has values, and nobody else who is there to keep them.
+    private func holdsValuesAlone() async -> Bool {
+        guard let room = await node.room,
+            await !room.members.contains(where: { !$0.isLocal && $0.isPresent })
+        else { return false }
+        for session in await room.sessions where await !session.values.all.isEmpty { return true }
+        return false
+    }
+
+    private func verify(_ text: String) async throws -> KeyOwner {
+        guard let wanted = NodeID(fingerprint: text) else {
+            throw ControlFailure(
+                "mistyped",
+                "invalid fingerprint: a full fingerprint has 52 characters",
+                hint: "run 'huddle keys' on the other machine to show it",
+                exit: 2
+            )
+        }
+        let found = await node.members.first { $0.node == wanted }
+        guard let found else {
+            throw ControlFailure(
+                "noMatch",
+                "no member of this room has that fingerprint",
+                hint: "'huddle status --json' lists the members' fingerprints"
+            )
+        }
+        return KeyOwner(name: shown(found.name, found.node), isLocal: found.isLocal)
+    }
+
+    /// A node's name, or the beginning of its fingerprint where it shows none.
+    nonisolated func shown(_ name: String, _ node: NodeID) -> String {
+        name.isEmpty ? node.shortFingerprint : name
+    }
+}

@@ -1,0 +1,165 @@
+import FoundationEssentials
+import Huddle
+import MeshCrypto
+import MeshEngine
+import MeshFaults
+import MeshNet
+import MeshTransport
+import MeshWire
+
+// What the node says of itself, its room and its peers.
+extension ControlServer {
+    func status() async -> Status {
+        let status = await node.status
+        let incompatible: [Status.Mismatch] = status.versionMismatches.map {
+            Status.Mismatch(address: "\($0.address)", protocolVersion: Int($0.version))
+        }
+        return await Status(
+            node: Status.Process(
+                name: node.configuration.displayName,
+                fingerprint: node.id.fingerprint,
+                port: node.port,
+                pid: ProcessInfo.processInfo.processIdentifier,
+                version: version,
+                protocolVersion: Int(MessageType.version),
+                uptime: (SystemClock.now() - started).components.seconds
+            ),
+            room: room(status),
+            sessions: sessions(),
+            invites: node.openSlots.map { $0 < 10 ? "0\($0)" : "\($0)" },
+            incompatible: incompatible.isEmpty ? nil : incompatible,
+            faults: node.faults.isImpaired ? listFaults() : nil,
+            storeFailure: node.storeFailure
+        )
+    }
+
+    private func room(_ status: EngineStatus) async -> Status.Room? {
+        let phase: Status.Phase =
+            switch status.phase {
+            case .none: .none
+            case .connecting: .connecting
+            case .joined: .joined
+            case .left: .left
+            }
+        guard let room = await node.room else {
+            if case .left(let exit) = status.phase, let reason = Self.words(exit) {
+                return Status.Room(phase: phase, reason: reason)
+            }
+            guard phase == .connecting else { return nil }
+            return Status.Room(phase: phase, name: await node.nameOfRoom)
+        }
+        let view = await room.view
+        let members: [Status.Member] = await room.members.map {
+            Status.Member(
+                name: shown($0.name, $0.node),
+                fingerprint: $0.node.fingerprint,
+                isPresent: $0.isPresent,
+                isLeader: $0.isLeader,
+                isLocal: $0.isLocal
+            )
+        }
+        return await Status.Room(
+            phase: phase,
+            name: room.name,
+            epoch: view?.epoch.description,
+            leader: .some(view?.leader?.fingerprint),
+            isPrimary: view?.isPrimary,
+            policy: room.policy.word,
+            suspended: view?.suspension.map { Status.Quorum(have: $0.have, need: $0.need) },
+            isUsable: view?.isUsable,
+            conflicts: room.conflicts.count,
+            viewSize: view?.members.count,
+            applied: status.applied?.description,
+            state: node.stateDigest.map { hexadecimal($0.bytes) },
+            members: members
+        )
+    }
+
+    /// Why the room is left, if it was not this node's wish.
+    private static func words(_ exit: RoomExit) -> String? {
+        switch exit {
+        case .leaving: nil
+        case .removed: "the room removed this node"
+        case .full: "the room is full"
+        case .duplicateIdentity:
+            "another machine uses this node's identity: its key file was copied"
+        }
+    }
+
+    func sessions() async -> [SessionInfo] {
+        guard let room = await node.room else { return [] }
+        var list: [SessionInfo] = []
+        for session in await room.sessions {
+            let participants = await session.participants.map {
+                SessionInfo.Participant(
+                    id: hexadecimal($0.participantID.bytes),
+                    name: shown($0.name, $0.node),
+                    number: Int($0.number),
+                    isPresent: $0.isPresent
+                )
+            }
+            let lead = await session.lead
+            let activity = await session.activity
+            let metadata = shown(activity)
+            list.append(
+                SessionInfo(
+                    id: hexadecimal(session.id.bytes),
+                    activity: activity?.identifier ?? "",
+                    title: metadata.title,
+                    fallbackURL: metadata.address,
+                    lead: lead.map { shown($0.name, $0.node) },
+                    participants: participants
+                )
+            )
+        }
+        return list
+    }
+
+    func peers() async throws -> PeerList {
+        _ = try await requireRoom()
+        let status = await node.status
+        let now = SystemClock.now()
+        let members = await node.members
+        let others = members.filter { !$0.isLocal }
+        let peers = others.map { member -> PeerInfo in
+            let link = status.links.first { $0.process.nodeID == member.node }
+            let helper = status.relays.first { $0.process.nodeID == member.node }?.helper.nodeID
+            let via = helper.map { helper in
+                shown(members.first { $0.node == helper }?.name ?? "", helper)
+            }
+            let silence = link?.lastHeard.map { now - $0 }
+            // A node that lives is heard several times a second.
+            let isSilent = silence.map { $0 > .seconds(3) } ?? false
+            let state =
+                via != nil
+                ? "relayed"
+                : link == nil ? "unreachable" : isSilent ? "silent" : "connected"
+            let figures: TransportStatistics? = link?.transport
+            return PeerInfo(
+                name: shown(member.name, member.node),
+                fingerprint: member.node.fingerprint,
+                isLeader: member.isLeader,
+                isPresent: member.isPresent,
+                state: state,
+                via: via,
+                address: link?.address.description,
+                silentMilliseconds: milliseconds(silence),
+                rttMilliseconds: milliseconds(figures?.roundTrip),
+                rttMinimumMilliseconds: milliseconds(figures?.roundTripMinimum),
+                jitterMilliseconds: milliseconds(figures?.jitter),
+                lossPercent: figures.map { ($0.loss * 10_000).rounded() / 100 },
+                datagramsSent: figures?.packetsSent,
+                datagramsReceived: figures?.packetsReceived,
+                bytesSent: figures?.bytesSent,
+                bytesReceived: figures?.bytesReceived,
+                datagramsLost: figures?.packetsLost,
+                retransmittedBytes: figures?.retransmittedBytes
+            )
+        }
+        return PeerList(peers: peers)
+    }
+
+    private func milliseconds(_ duration: Duration?) -> Double? {
+        duration.flatMap { JSON.milliseconds($0).double }
+    }
+}

@@ -1,0 +1,76 @@
+import Huddle
+import MeshWire
+
+extension ControlServer {
+    func noValue(_ key: String) -> ControlFailure {
+        ControlFailure(
+            "noValue",
+            "no value for key '\(key)'",
+            hint: "run 'huddle values list' to list the keys"
+        )
+    }
+
+    func setValue(
+        _ key: String,
+        _ value: String,
+        in session: String?,
+        if expected: Values.Expectation
+    ) async throws -> WrittenValue {
+        let revision = try await writeValues(session).set(key, to: Array(value.utf8), if: expected)
+        return WrittenValue(key: key, revision: revision.description)
+    }
+
+    func deleteValue(
+        _ key: String,
+        in session: String?,
+        if expected: Values.Expectation
+    ) async throws -> WrittenValue {
+        let values: Values = try await writeValues(session)
+        if expected == .anything {
+            guard try await values.deletePresent(key) else { throw noValue(key) }
+        } else {
+            try await values.delete(key, if: expected)
+        }
+        return WrittenValue(key: key)
+    }
+
+    func expect(_ absent: Bool?, _ old: String?, _ revision: String?) throws -> Values.Expectation {
+        if absent == true { return .absent }
+        if let old { return .value(Array(old.utf8)) }
+        guard let revision else { return .anything }
+        guard let parsed = Revision(revision) else {
+            throw ControlFailure.request("'\(revision)' is not a valid revision")
+        }
+        return .revision(parsed)
+    }
+
+    /// A session's values, brought up to date unless the read is local.
+    func readValues(_ name: String?, _ isLocal: Bool?) async throws -> Values {
+        var session: Session = try await requireRoom().shared
+        if let name, name != "room" { session = try await self.session(name) }
+        if isLocal != true { try await node.catchUp() }
+        return session.values
+    }
+
+    /// A session's values, after joining it as a writer must.
+    private func writeValues(_ name: String?) async throws -> Values {
+        guard let name, name != "room" else {
+            return try await requireRoom().standingSession("room").values
+        }
+        let session: Session = try await session(name)
+        try await session.join()
+        return session.values
+    }
+}
+
+extension ValueInfo {
+    init(_ key: String, _ value: Value?) {
+        let hex: String? = value.flatMap { $0.text == nil ? hexadecimal($0.bytes) : nil }
+        self.init(
+            key: key,
+            value: hex ?? value?.text,
+            encoding: hex == nil ? nil : "hex",
+            revision: value?.revision.description
+        )
+    }
+}

@@ -1,0 +1,251 @@
+package import Huddle
+import MeshNet
+import MeshWire
+
+/// Serves a node's control socket, on the node's own thread (`ControlMessage` has the language).
+///
+/// Hostile input costs a typed error or the connection, never more: lines, connections and waiting
+/// requests are bounded, and only processes of the same user are let in.
+package actor ControlServer {
+    let node: Node
+    nonisolated let loop: EventLoop
+    private let listener: UnixListener
+    private var registration: LoopRegistration?
+    private var connections: [Int: ControlConnection] = [:]
+    private var nextConnection = 1
+    var chat = ChatRoom()
+    var notices = NoticeLog()
+    private var watches: [Int: Task<Void, Never>] = [:]
+    private var nextWatch = 1
+    /// The room that `huddle up` made because there was none, until it gives way to an invitation.
+    var unusedRoom: String?
+    let started: Instant
+    /// Called when somebody asks the node to stop.
+    let onDown: @Sendable () -> Void
+    /// Called for each notice from a member.
+    let onNotice: @Sendable (NoticeInfo) -> Void
+    /// The program's version, as `status` reports it.
+    let version: String
+
+    package nonisolated var unownedExecutor: UnownedSerialExecutor {
+        unsafe loop.asUnownedSerialExecutor()
+    }
+
+    /// Listens at `path`.
+    package init(
+        node: Node,
+        path: String,
+        version: String,
+        onNotice: @escaping @Sendable (NoticeInfo) -> Void,
+        onDown: @escaping @Sendable () -> Void
+    ) throws(ControlFailure) {
+        self.node = node
+        loop = node.loop
+        self.version = version
+        self.onNotice = onNotice
+        self.onDown = onDown
+        started = SystemClock.now()
+        do {
+            listener = try UnixListener(path: path)
+        } catch {
+            throw ControlFailure(
+                "controlSocket",
+                error.description,
+                exit: error.isAboutFiles ? 2 : 1
+            )
+        }
+    }
+
+    /// Notes that the node's room was just made and is nobody's yet.
+    package func noteUnused(room: String) {
+        unusedRoom = room
+    }
+
+    /// Begins to accept.
+    package func start() throws(ControlFailure) {
+        do {
+            registration = try loop.register(listener.descriptor) { [weak self] _ in
+                guard let self else { return }
+                assumeIsolated { $0.accept() }
+            }
+        } catch {
+            throw ControlFailure("system", "cannot monitor the control socket: \(error)")
+        }
+        watch { await $0.followRoom() }
+        watch { await $0.followNotices() }
+    }
+
+    /// Closes everything and removes the socket's file.
+    package func stop() {
+        if let registration { loop.remove(registration) }
+        registration = nil
+        listener.close()
+        for task in watches.values { task.cancel() }
+        watches = [:]
+        for id in connections.keys { close(id) }
+    }
+
+    /// Runs `body` until it ends by itself or the server stops.
+    func watch(_ body: @escaping @Sendable (isolated ControlServer) async -> Void) {
+        let id = nextWatch
+        nextWatch += 1
+        watches[id] = Task {
+            await body(self)
+            self.watches[id] = nil
+        }
+    }
+
+    // MARK: Connections
+
+    private func accept() {
+        while true {
+            let connection: UnixConnection?
+            do {
+                connection = try listener.accept()
+            } catch {
+                return  // one visitor less; the next turn tells if others wait
+            }
+            guard let connection else { return }
+            guard connections.count < ControlMessage.connectionsMaximum else {
+                let failure = ControlFailure(
+                    "tooMany",
+                    "too many clients are connected to the node"
+                )
+                connection.send(line: Line.failure(failure).utf8)
+                continue
+            }
+            serve(connection)
+        }
+    }
+
+    private func serve(_ socket: UnixConnection) {
+        let id = nextConnection
+        nextConnection += 1
+        do {
+            let registration = try loop.register(socket.descriptor) { [weak self] readiness in
+                guard let self else { return }
+                assumeIsolated { $0.handle(id, readiness) }
+            }
+            connections[id] = ControlConnection(id: id, socket: socket, registration: registration)
+        } catch {
+            return  // the socket closes as it goes out of scope
+        }
+    }
+
+    private func handle(_ id: Int, _ readiness: MeshNet.Readiness) {
+        guard let connection = connections[id] else { return }
+        if readiness.isWritable { connection.socket.flush() }
+        guard readiness.isReadable || readiness.isClosed else { return watchWrites(connection) }
+        let received = connection.socket.receive()
+        for line in received.lines { take(line, connection) }
+        if received.isClosed { close(id) } else { watchWrites(connection) }
+    }
+
+    private func take(_ line: [UInt8], _ connection: ControlConnection) {
+        guard !line.isEmpty else { return }
+        guard line.count < ControlMessage.lineBytesMaximum, let json = try? JSON(parsing: line)
+        else {
+            let failure = ControlFailure(
+                "protocol",
+                "each request must be one JSON object on one line",
+                exit: 2
+            )
+            return send(Line.failure(failure), to: connection)
+        }
+        guard connection.pending < ControlMessage.pendingMaximum else {
+            let failure = ControlFailure("busy", "too many pending requests on this connection")
+            return send(Line.failure(failure, id: json["id"]), to: connection)
+        }
+        connection.pending += 1
+        let task = Task { [id = connection.id] in await self.serve(line, json, on: id) }
+        connection.tasks.append(task)
+        // Finished tasks are cheap to keep for a while, and few: cut the list when it is long.
+        if connection.tasks.count > 4 * ControlMessage.pendingMaximum {
+            connection.tasks.removeFirst(ControlMessage.pendingMaximum)
+        }
+    }
+
+    private func serve(_ line: [UInt8], _ json: JSON, on id: Int) async {
+        let answer: String
+        do {
+            let request = try Request(line: line, json: json)
+            answer = Line.success(try await perform(request, on: id), id: json["id"])
+        } catch {
+            answer = Line.failure(ControlFailure(describing: error), id: json["id"])
+        }
+        guard let connection = connections[id] else { return }
+        connection.pending -= 1
+        send(answer, to: connection)
+        for event in connection.owed { send(event, to: connection) }
+        connection.owed = []
+    }
+
+    /// Sends events to every connection that subscribed to `topic`.
+    func publish(_ topic: String, _ kind: EventKind, _ body: any Encodable) {
+        for connection in connections.values where connection.topics.contains(topic) {
+            send(Line.event(kind, body), to: connection)
+        }
+    }
+
+    /// Channels that are collected, for all connections together.
+    var collectorCount: Int { connections.values.reduce(0) { $0 + $1.readers.count } }
+
+    /// The connection a request came on, unless it closed meanwhile.
+    func connection(_ id: Int) -> ControlConnection? { connections[id] }
+
+    private func send(_ line: String, to connection: ControlConnection) {
+        guard connection.socket.send(line: line.utf8) else {
+            return close(connection.id)
+        }
+        watchWrites(connection)
+    }
+
+    private func watchWrites(_ connection: ControlConnection) {
+        let wanted = connection.socket.wantsToWrite
+        guard wanted != connection.watchesWrites else { return }
+        connection.watchesWrites = wanted
+        do {
+            try loop.modify(connection.registration, readable: true, writable: wanted)
+        } catch {
+            close(connection.id)
+        }
+    }
+
+    private func close(_ id: Int) {
+        guard let connection = connections.removeValue(forKey: id) else { return }
+        loop.remove(connection.registration)
+        for task in connection.tasks { task.cancel() }
+        for reader in connection.readers.values { reader.task?.cancel() }
+    }
+}
+
+extension UnixSocketError {
+    /// Whether a file or folder is not as it must be, which its owner can mend.
+    fileprivate var isAboutFiles: Bool {
+        switch self {
+        case .directoryNotPrivate, .notSocket: true
+        case .inUse, .system: false
+        }
+    }
+}
+
+/// One program that talks to the node.
+final class ControlConnection {
+    let id: Int
+    let socket: UnixConnection
+    let registration: LoopRegistration
+    var watchesWrites = false
+    var pending = 0
+    var tasks: [Task<Void, Never>] = []
+    var topics: Set<String> = []
+    /// Channels whose messages this program collects.
+    var readers: [ReaderKey: MessageCollector] = [:]
+    /// Events that must come behind the answer to the subscription.
+    var owed: [String] = []
+
+    init(id: Int, socket: UnixConnection, registration: LoopRegistration) {
+        self.id = id
+        self.socket = socket
+        self.registration = registration
+    }
+}

@@ -1,0 +1,38 @@
+/// The value of `event` in a line sent to subscribers.
+package enum EventKind: String, Sendable {
+    case chat, joined, away, returned, left
+    case inviteUsed, inviteBurned
+    case view, merged, conflict, settled
+    case value, notice
+}
+
+/// A chat line, or a change of presence, which has only `from`.
+package struct ChatEvent: Codable, Sendable {
+    package let from: String
+    package var text: String?
+    package var isLocal: Bool?
+    package var isHistory: Bool?
+}
+
+/// The end of an invitation: the guest's `name`, or the `reason` why it became invalid.
+package struct InviteEvent: Codable, Sendable {
+    package let slot: Int
+    package var name: String?
+    package var reason: String?
+}
+
+struct ViewEvent: Encodable, Sendable {
+    let epoch: String
+    let size: Int
+    let isUsable: Bool
+    var leader: String?
+}
+
+struct MergeEvent: Encodable, Sendable {
+    let applied: Int
+    let joined: Int
+    let superseded: Int
+    let conflicting: Int
+    let duplicate: Int
+    let isComplete: Bool
+}

@@ -1,0 +1,135 @@
+import FoundationEssentials
+package import Huddle
+
+/// A request on the control socket: `op` selects the case, and the labels are the other keys.
+///
+/// Fields of type `JSON` accept any value; the server ignores one that it cannot use.
+package enum Request: Codable, Sendable {
+    case status, peers, sessions, down
+    case subscribe(topic: String, session: String? = nil, key: String? = nil)
+    case createRoom(name: String)
+    case joinRoom(target: String, at: String? = nil)
+    case adoptPrimary, leaveRoom, openInvite, closeInvites, listFaults, listNotices
+    case setFault(cut: [String]?, to: [String]? = nil, conditions: String? = nil)
+    case clearFaults(cutsOnly: Bool?)
+    case verifyKey(fingerprint: String)
+    case sendChat(text: String)
+    case getValue(key: String, session: String? = nil, local: Bool? = nil)
+    case listValues(session: String?, local: Bool?)
+    case setValue(
+        key: String,
+        value: String,
+        session: String? = nil,
+        ifAbsent: Bool? = nil,
+        expect: String? = nil,
+        ifRevision: String? = nil
+    )
+    case deleteValue(
+        key: String,
+        session: String?,
+        ifAbsent: Bool? = nil,
+        expect: String?,
+        ifRevision: String?
+    )
+    case listConflicts(session: String?, local: Bool?)
+    case acknowledgeConflict(key: String?, about: String?, session: String?, local: Bool?)
+    case answerNotice(number: JSON?, isAccepted: Bool?)
+    case startActivity(activity: String, title: String?, payload: JSON?)
+    case startSession(activity: String)
+    case joinSession(session: String)
+    case leaveSession(session: String)
+    case endSession(session: String)
+    case openMessages(session: String, channel: String?, lane: JSON?)
+    case listMessages(session: String, channel: String?, lane: JSON?)
+    case sendMessage(
+        session: String,
+        channel: String?,
+        lane: JSON?,
+        text: String,
+        bytes: JSON? = .none,
+        key: JSON? = .none,
+        latest: Bool? = nil
+    )
+
+    private enum CodingKeys: String, CodingKey {
+        case status, peers, sessions, down, subscribe
+        case createRoom = "room.create"
+        case joinRoom = "room.join"
+        case adoptPrimary = "room.adopt"
+        case leaveRoom = "room.leave"
+        case openInvite = "invite.open"
+        case closeInvites = "invite.close"
+        case setFault = "fault.set"
+        case clearFaults = "fault.clear"
+        case listFaults = "fault.list"
+        case verifyKey = "keys.verify"
+        case sendChat = "chat.send"
+        case getValue = "values.get"
+        case listValues = "values.list"
+        case setValue = "values.set"
+        case deleteValue = "values.delete"
+        case listConflicts = "values.conflicts"
+        case acknowledgeConflict = "values.acknowledge"
+        case listNotices = "notices.list"
+        case answerNotice = "notices.answer"
+        case startActivity = "activity.start"
+        case startSession = "session.start"
+        case joinSession = "session.join"
+        case leaveSession = "session.leave"
+        case endSession = "session.end"
+        case openMessages = "messages.open"
+        case listMessages = "messages.list"
+        case sendMessage = "message.send"
+    }
+
+    /// Decodes a line, given its parsed form.
+    init(line: [UInt8], json: JSON) throws {
+        let op: String = json["op"]?.text ?? ""
+        guard CodingKeys(rawValue: op) != nil else {
+            throw ControlFailure.request(
+                op.isEmpty ? "the request has no 'op'" : "unknown op '\(op)'"
+            )
+        }
+        do {
+            // Codable expects the fields of a case nested under its name.
+            let nested: JSON = [op: json]
+            self = try JSONDecoder().decode(Self.self, from: Data(nested.description.utf8))
+        } catch DecodingError.keyNotFound(let key, _) {
+            throw ControlFailure.request("'\(op)' requires '\(key.stringValue)' (a string)")
+        } catch DecodingError.typeMismatch(let type, let context), DecodingError.valueNotFound(
+            let type,
+            let context
+        )
+        {
+            let key: String = context.codingPath.dropFirst().first?.stringValue ?? ""
+            let isString: Bool = type == String.self && context.codingPath.count == 2
+            let expected: String =
+                type == Bool.self ? "true or false" : isString ? "a string" : "an array of strings"
+            throw ControlFailure.request("'\(key)' of '\(op)' must be \(expected)")
+        }
+        if case .startActivity(let activity, let title, _) = self {
+            // Codable hides repeated keys, and the difference between `null` and no payload.
+            let payload: JSON? = try JSON(parsing: line, uniqueKeys: true)["payload"]
+            self = .startActivity(activity: activity, title: title, payload: payload)
+        }
+    }
+}
+
+extension ControlClient {
+    /// Sends a request without waiting for its response.
+    package func send(_ request: Request) throws(ControlFailure) -> Pending {
+        guard let nested = JSON(encoding: request).members?.first else {
+            throw .request("the request cannot be encoded as JSON")
+        }
+        return try send(nested.key, nested.value.members ?? [])
+    }
+
+    /// Sends a request and waits for its response.
+    @discardableResult
+    package func ask(
+        _ request: Request,
+        within timeout: Duration = .seconds(15)
+    ) throws(ControlFailure) -> ControlReply {
+        try answer(to: send(request), within: timeout)
+    }
+}

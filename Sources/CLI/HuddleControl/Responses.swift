@@ -1,0 +1,143 @@
+package import Huddle
+
+package struct PeerList: Codable, Sendable { package let peers: [PeerInfo] }
+package struct SessionList: Codable, Sendable { package let sessions: [SessionInfo] }
+package struct ValueList: Codable, Sendable { package let values: [ValueInfo] }
+package struct NoticeList: Codable, Sendable { package let notices: [NoticeInfo] }
+package struct Adoption: Codable, Sendable { package let wasPrimary: Bool }
+
+/// The response to `down`.
+package struct Shutdown: Codable, Sendable {
+    package let pid: Int32
+    @Nullable package var resumes: String?
+    package let losesValues: Bool
+}
+
+/// The response to `room.create` and `room.join`.
+package struct EnteredRoom: Codable, Sendable {
+    package let room: String
+    package var members: [String]?
+}
+
+/// The response to `room.leave`.
+package struct LeftRoom: Codable, Sendable {
+    @Nullable package var room: String?
+    package var stopped: String?
+}
+
+/// The response to `invite.open`.
+package struct InviteInfo: Codable, Sendable {
+    package let code: String
+    package let link: String
+    package let slot: Int
+    package let secondsLeft: Int64
+}
+
+/// The response to `keys.verify`.
+package struct KeyOwner: Codable, Sendable {
+    package let name: String
+    package let isLocal: Bool
+}
+
+/// The response to `chat.send`.
+package struct ChatReceipt: Codable, Sendable {
+    package let delivered: [String]
+    package let missed: [String]
+}
+
+/// A shared value; `value` is `null` in the event for a deletion.
+package struct ValueInfo: Codable, Sendable {
+    package let key: String
+    @Nullable package var value: String?
+    /// `hex` if the value is not UTF-8.
+    package var encoding: String?
+    package var revision: String?
+}
+
+/// The response to `values.set` and `values.delete`.
+package struct WrittenValue: Codable, Sendable {
+    package let key: String
+    package var revision: String?
+}
+
+/// The response to `values.conflicts`.
+package struct ConflictList: Codable, Sendable {
+    package let conflicts: [ConflictInfo]
+    package let unlisted: Int
+}
+
+/// An unresolved conflict.
+package struct ConflictInfo: Codable, Sendable {
+    /// A string, a number for a counter, an array for a set, or `null`.
+    package struct Content: Codable, Sendable {
+        package let value: JSON
+        package var encoding: String?
+    }
+
+    package struct Side: Codable, Sendable {
+        package let value: JSON
+        package var encoding: String?
+        @Nullable package var author: String?
+        @Nullable package var participant: String?
+        @Nullable package var revision: String?
+    }
+
+    package let session: String
+    package let about: String
+    package let key: String
+    @Nullable package var activity: String?
+    package let base: Content
+    package let kept: Side
+    package let lost: [Side]
+}
+
+/// The response to `values.acknowledge`, and the `settled` event.
+struct SettledConflict: Encodable, Sendable {
+    let session: String
+    let about: String
+    let key: String
+}
+
+/// A notice from a member.
+package struct NoticeInfo: Codable, Sendable {
+    package let number: Int
+    package let who: String
+    package let text: String
+    package var session: String?
+    package var invitesTo: String?
+    package var isAnswered: Bool?
+}
+
+/// The response to `notices.answer`.
+package struct AnsweredNotice: Codable, Sendable {
+    package let who: String
+    package let text: String
+}
+
+/// The response to `activity.start`.
+package struct StartedActivity: Codable, Sendable {
+    package let session: String
+    package let activity: String
+    package let isNew: Bool
+}
+
+/// The response to `session.start` and `session.join`.
+struct JoinedSession: Encodable, Sendable {
+    let session: String
+    @Nullable var participant: String?
+}
+
+/// The response to `messages.list`.
+package struct MessageList: Codable, Sendable {
+    package struct Entry: Codable, Sendable {
+        package let from: String
+        package let text: String
+        package let bytes: Int
+        /// Arrival time on the monotonic clock, in nanoseconds.
+        package let at: Int64
+    }
+
+    package let messages: [Entry]
+    package let count: Int
+    package let dropped: Int
+}

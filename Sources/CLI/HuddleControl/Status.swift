@@ -1,0 +1,111 @@
+/// The response to `status`.
+package struct Status: Codable, Sendable {
+    package struct Process: Codable, Sendable {
+        package let name: String
+        package let fingerprint: String
+        package let port: UInt16
+        package let pid: Int32
+        package let version: String
+        package var protocolVersion: Int?
+        /// In seconds.
+        package let uptime: Int64
+    }
+
+    /// Outside a room, only `phase` and either `name` or `reason` are present.
+    package struct Room: Codable, Sendable {
+        package let phase: Phase
+        package var name: String?
+        package var reason: String?
+        package var epoch: String?
+        /// A fingerprint, or `null` in a room without a leader.
+        package var leader: String??
+        package var isPrimary: Bool?
+        package var policy: String?
+        package var suspended: Quorum?
+        package var isUsable: Bool?
+        package var conflicts: Int?
+        package var viewSize: Int?
+        package var applied: String?
+        package var state: String?
+        package var members: [Member]?
+    }
+
+    package enum Phase: String, Codable, Sendable { case none, connecting, joined, left }
+
+    package struct Quorum: Codable, Sendable {
+        package let have: Int
+        package let need: Int
+    }
+
+    package struct Member: Codable, Sendable {
+        package let name: String
+        package let fingerprint: String
+        package let isPresent: Bool
+        package let isLeader: Bool
+        package let isLocal: Bool
+    }
+
+    package struct Mismatch: Codable, Sendable {
+        package let address: String
+        package let protocolVersion: Int
+    }
+
+    package let node: Process
+    @Nullable package var room: Room?
+    package let sessions: [SessionInfo]
+    package let invites: [String]
+    package var incompatible: [Mismatch]?
+    package var faults: FaultList?
+    package var storeFailure: String?
+}
+
+/// An active session.
+package struct SessionInfo: Codable, Sendable {
+    package struct Participant: Codable, Sendable {
+        package let id: String
+        package let name: String
+        package let number: Int
+        package let isPresent: Bool
+    }
+
+    package let id: String
+    package let activity: String
+    package var title: String?
+    package var fallbackURL: String?
+    @Nullable package var lead: String?
+    package let participants: [Participant]
+}
+
+/// The injected faults; the response to every `fault` request.
+package struct FaultList: Codable, Sendable {
+    package struct Rule: Codable, Sendable {
+        package let to: String
+        package let conditions: String
+    }
+
+    package let conditions: String
+    package let rules: [Rule]
+    package let cuts: [String]
+}
+
+/// Another member; the measurements are absent without a connection.
+package struct PeerInfo: Codable, Sendable {
+    package let name: String
+    package let fingerprint: String
+    package let isLeader: Bool
+    package let isPresent: Bool
+    package let state: String
+    @Nullable package var via: String?
+    @Nullable package var address: String?
+    package var silentMilliseconds: Double?
+    package var rttMilliseconds: Double?
+    package var rttMinimumMilliseconds: Double?
+    package var jitterMilliseconds: Double?
+    package var lossPercent: Double?
+    package var datagramsSent: UInt64?
+    package var datagramsReceived: UInt64?
+    package var bytesSent: UInt64?
+    package var bytesReceived: UInt64?
+    package var datagramsLost: UInt64?
+    package var retransmittedBytes: UInt64?
+}
