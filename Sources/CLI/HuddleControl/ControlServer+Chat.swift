@@ -67,6 +67,9 @@ extension ControlServer {
         await waitForListeners(session)
         let own = await session.localParticipant
         let others = await session.participants.filter { $0.id != own?.id }
+        // The line is addressed to participants only, so every other member misses it.
+        let listeners: Set<NodeID> = Set(others.map(\.node))
+        let outside = await node.members.filter { !$0.isLocal && !listeners.contains($0.node) }
         record(ChatEvent(from: node.configuration.displayName, text: text, isLocal: true))
         // Who is away seldom comes back while somebody waits for the prompt.
         let patience: Duration = others.allSatisfy(\.isPresent) ? .seconds(30) : .seconds(5)
@@ -84,6 +87,7 @@ extension ControlServer {
         return ChatReceipt(
             delivered: names(others.filter { !missed.contains($0.participantID) }),
             missed: names(others.filter { missed.contains($0.participantID) })
+                + outside.map { shown($0.name, $0.node) }
         )
     }
 

@@ -225,7 +225,8 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "With TEXT, sends the message and reports who received it. It waits up to 30 s, "
                 + "or 5 s if a member is away. Without TEXT, prints incoming messages and sends "
-                + "each line you type, until Ctrl-D or Ctrl-C."
+                + "each line you type, until Ctrl-D or Ctrl-C. Exits with status 4 if any "
+                + "member of the room missed a message."
         ],
         examples: ["huddle chat 'dinner is ready'"],
         operandCount: 0...1,

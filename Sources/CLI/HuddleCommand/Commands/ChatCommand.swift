@@ -13,8 +13,18 @@ enum ChatCommand {
         }
         let answer = try invocation.ask(.sendChat(text: text), within: .seconds(45))
         try invocation.show(answer) { Style.dim(receipt($0)) }
-        let isHeard = try !answer.decode(ChatReceipt.self).delivered.isEmpty
-        return isHeard ? ExitCode.success : ExitCode.unreachable
+        let result: ChatReceipt = try answer.decode()
+        return reportMissed(result) || result.delivered.isEmpty
+            ? ExitCode.unreachable : ExitCode.success
+    }
+
+    /// Logs an error if a member missed the message, and returns whether one did.
+    private static func reportMissed(_ receipt: ChatReceipt) -> Bool {
+        guard !receipt.missed.isEmpty else { return false }
+        let names: String = receipt.missed.joined(separator: ", ").printable
+        Terminal.log("huddle: the message did not reach \(names): unreachable or not in the chat")
+        Terminal.log("        run 'huddle peers' to check the connections")
+        return true
     }
 
     /// Who got a message, in words.
@@ -38,10 +48,11 @@ enum ChatCommand {
         }
         var typed: [UInt8] = []
         var isOpen = true
+        var code: Int32 = ExitCode.success
         while true {
             if let signal = Signals.take() { return Signals.exitCode(signal) }
             while let event = try client.nextEvent(within: .zero) { try show(event, invocation) }
-            guard isOpen else { return ExitCode.success }
+            guard isOpen else { return code }
             let ready = waitReadable([client.descriptor, 0], within: .milliseconds(200))
             guard ready[1] else { continue }
             isOpen = fill(&typed)
@@ -50,11 +61,13 @@ enum ChatCommand {
                 typed.removeSubrange(...end)
                 guard !line.isEmpty else { continue }
                 do {
-                    try client.ask(.sendChat(text: line), within: .seconds(45))
+                    let reply = try client.ask(.sendChat(text: line), within: .seconds(45))
+                    if reportMissed(try reply.decode()) { code = ExitCode.unreachable }
                 } catch {
                     // A conversation goes on after one line that did not get through.
                     Terminal.log(Style.red(error.message))
                     if error.code == "closed" { throw error }
+                    code = error.exit
                 }
             }
         }

@@ -1,0 +1,37 @@
+import Huddle
+import Testing
+
+@Suite("huddle chat")
+struct ChatTests {
+    private func waitForStatus(_ pattern: String, in home: Home) throws {
+        let loop: String = "until huddle status | grep '\(pattern)'; do sleep .1; done"
+        try home.shell("timeout 60 sh -c \"\(loop)\" || ! huddle status >&2")
+    }
+
+    @Test("fails when one of several members misses the line", arguments: [true, false])
+    func missedLine(isGuestAway: Bool) async throws {
+        let (ada, ben): (Home, Home) = (try Home(), try Home())
+        defer { for home in [ada, ben] { home.remove() } }
+        let link: String = try ada.shell("huddle up --loopback --detach >&2; huddle invite --link")
+        try ben.shell("huddle up --loopback --detach --no-room --name ben")
+        try ben.shell("huddle join '\(link.dropLast())'; huddle chat </dev/null")
+        // Reading brings ada up to date with ben's entry into the chat.
+        try ada.shell("huddle values list; huddle chat first")
+
+        // A library node is a member of the room that never enters the chat.
+        let guest: Node = try await ada.guest(of: ada.shell("huddle invite --link"))
+        try waitForStatus("guest", in: ada)
+        if isGuestAway {
+            await guest.setFaults(try LinkConditions(parsing: "down"), to: [])
+            try waitForStatus("guest.*away", in: ada)
+        }
+        let single: Program.Outcome = try ada.run("chat", "second", "--json")
+        let piped: Program.Outcome = try ada.run("chat", input: "third\n")
+        await guest.stop()
+        #expect(single.output == #"{"delivered":["ben"],"missed":["guest"]}"# + "\n")
+        for outcome in [single, piped] {
+            #expect(outcome.code == 4)
+            #expect(outcome.errors.contains("did not reach guest"))
+        }
+    }
+}
