@@ -42,7 +42,7 @@ enum SimScenario {
                 let (file, scenario) = scenarios[number]
                 number += 1
                 if options.rewrites, scenario.transcript != nil, told.report.failure == nil {
-                    rewrite(file, scenario, told.report)
+                    if !rewrite(file, scenario, told.report) { failures += 1 }
                 } else {
                     show(told, file, isAlone: scenarios.count == 1)
                     if told.failure != nil { failures += 1 }
@@ -79,13 +79,20 @@ enum SimScenario {
         print("  observed: \(failure.reason)")
     }
 
-    private static func rewrite(_ file: String, _ scenario: Scenario, _ report: ScenarioReport) {
+    /// Returns whether the file was written.
+    private static func rewrite(
+        _ file: String,
+        _ scenario: Scenario,
+        _ report: ScenarioReport
+    ) -> Bool {
         let text = scenario.text(transcript: report.transcript)
         do {
             try Data(text.utf8).write(to: URL(filePath: file), options: .atomic)
             print("\(report.name)  written")
+            return true
         } catch {
             print("\(report.name)  not written: \(error.localizedDescription)")
+            return false
         }
     }
 

@@ -57,11 +57,19 @@ extension ControlServer {
     }
 
     func leaveRoom() async throws -> LeftRoom {
-        LocalRoom.removeLegacyKeys(in: node.configuration.places)
+        // A failure is reported after leaving, so that it cannot keep the node in the room.
+        let removal = Result { try LocalRoom.removeLegacyKeys(in: node.configuration.places) }
         let entry = await node.entry
-        if entry == nil { _ = try await requireRoom() }
+        if entry == nil, await node.room == nil {
+            try removal.get()
+            throw HuddleError.noRoom
+        }
         let name = await node.nameOfRoom
         try await node.leaveRoom()
+        if case .failure(var failure as ControlFailure) = removal {
+            failure.message = "left the room, but \(failure.message)"
+            throw failure
+        }
         return LeftRoom(room: entry == .joining ? nil : name, stopped: entry?.rawValue)
     }
 

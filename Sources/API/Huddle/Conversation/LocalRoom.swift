@@ -52,8 +52,18 @@ package enum LocalRoom {
     }
 
     /// Deletes the identity keys and room secrets that older programs store in the runtime folder.
-    package static func removeLegacyKeys(in places: Places) {
-        try? FileManager.default.removeItem(atPath: "\(places.runtime)/programs")
+    package static func removeLegacyKeys(in places: Places) throws(ControlFailure) {
+        let path: String = "\(places.runtime)/programs"
+        do {
+            try FileManager.default.removeItem(atPath: path)
+        } catch {
+            guard FileManager.default.fileExists(atPath: path) else { return }
+            throw ControlFailure(
+                "file",
+                "cannot delete the room keys that older programs stored in \(path)",
+                hint: "check the folder's permissions, then delete it"
+            )
+        }
     }
 
     private static func configuration(
@@ -65,7 +75,8 @@ package enum LocalRoom {
             places: places
         )
         configuration.isEphemeral = true
-        removeLegacyKeys(in: places)
+        // A program can run regardless; `huddle leave` reports the failure.
+        try? removeLegacyKeys(in: places)
         adapt(&configuration)
         return configuration
     }

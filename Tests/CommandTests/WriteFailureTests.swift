@@ -1,0 +1,34 @@
+import Glibc
+import Testing
+
+@Suite("Commands that cannot change a file")
+struct WriteFailureTests {
+    /// The command, without root's exemption from file permissions.
+    private let huddle: String =
+        getuid() == 0 ? "setpriv --inh-caps=-all --bounding-set=-all huddle" : "huddle"
+
+    @Test func leaveReportsRemainingKeys() throws {
+        let home: Home = try Home()
+        defer { home.remove() }
+        try home.shell("\(huddle) up --loopback --detach")
+        try home.shell("mkdir -p run/huddle/programs/7; chmod 500 run/huddle/programs")
+        let outcome: Program.Outcome = try home.run("leave")
+        try home.shell("chmod 700 run/huddle/programs")
+        #expect(outcome.code == 1)
+        #expect(outcome.errors.contains("left the room, but cannot delete"))
+        #expect(try home.run("status", "--json").output.contains(#""room":null"#))
+    }
+
+    @Test func rewriteReportsAnUnwrittenScenario() throws {
+        let home: Home = try Home()
+        defer { home.remove() }
+        try home.shell(
+            #"mkdir s; printf 'scenario s\nnodes A B\n----\nold\n' >s/s.txt; chmod 500 s"#
+        )
+        let outcome: Program.Outcome = try home.startShell("\(huddle) sim --rewrite --scenario s")
+            .finish()
+        try home.shell("chmod 700 s")
+        #expect(outcome.code == 1)
+        #expect(outcome.output.contains("not written"), "\(outcome.errors)")
+    }
+}
