@@ -182,10 +182,7 @@ let package = Package(
         .target(name: "CConcurrency", path: "Sources/System/CConcurrency"),
         layer(
             "API/HuddleTesting",
-            [
-                "CConcurrency", "Huddle", "MeshSimulator", "MeshNet", "MeshFaults", "MeshCrypto",
-                "MeshWire",
-            ]
+            ["CConcurrency", "Huddle", "MeshNet", "MeshFaults", "MeshCrypto", "MeshWire"]
         ),
 
         // Small programs, each run by a test; they use what everybody may.
@@ -213,12 +210,15 @@ let package = Package(
         // Optimized, unlike other tests: its own cluster simulation runs hundreds of seeds.
         .testTarget(
             name: "MeshConsensusTests",
-            dependencies: ["MeshConsensus", "MeshWire", "TestSupport"],
+            dependencies: ["MeshConsensus", "MeshFaults", "MeshWire", "TestSupport"],
             swiftSettings: common
         ),
         tests("MeshSessionTests", ["MeshSession", "MeshConsensus", "MeshWire"]),
-        tests("MeshContentTests", ["MeshContent", "MeshWire"]),
-        tests("MeshPlaybackTests", ["MeshPlayback", "MeshSimulator", "MeshSession", "MeshWire"]),
+        tests("MeshContentTests", ["MeshContent", "MeshFaults", "MeshWire"]),
+        tests(
+            "MeshPlaybackTests",
+            ["MeshPlayback", "MeshSimulator", "MeshFaults", "MeshSession", "MeshWire"]
+        ),
         tests(
             "MeshEngineTests",
             [

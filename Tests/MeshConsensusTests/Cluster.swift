@@ -1,4 +1,5 @@
 import MeshConsensus
+import MeshFaults
 import MeshWire
 
 /// Several processes on a virtual network in virtual time; same seed, same run.
@@ -43,7 +44,7 @@ struct Cluster {
         case timer(Int, order: UInt64)
     }
 
-    var now = Instant(nanoseconds: 1_000_000_000)
+    var now: Instant { schedule.now }
     var nodes: [Node] = []
     var random: SeededGenerator
     var loss = 0.0
@@ -66,8 +67,7 @@ struct Cluster {
     var messageCount = 0
     var largeCount = 0
 
-    private var heap: [(at: Instant, order: UInt64, step: Step)] = []
-    private var order: UInt64 = 0
+    private var schedule: Schedule<Step> = Schedule(start: .zero + .seconds(1))
     private var viewsSeen: [Epoch: View] = [:]
     private var hashAt: [Position: Digest] = [:]
     private var stateAt: [Digest: UInt64] = [:]
@@ -212,8 +212,7 @@ struct Cluster {
 
     mutating func run(for duration: Duration) {
         let end = now + duration
-        while let first = heap.first, first.at <= end, failures.isEmpty { step() }
-        now = max(now, end)
+        while let (_, step) = schedule.pop(until: end) { perform(step) }
     }
 
     /// Runs until `condition`; answers how long it took, or `nil` after `limit`.
@@ -223,11 +222,8 @@ struct Cluster {
     ) -> Duration? {
         let start = now
         while !condition(self) {
-            guard let first = heap.first, first.at <= start + limit, failures.isEmpty else {
-                now = start + limit
-                return nil
-            }
-            step()
+            guard let (_, step) = schedule.pop(until: start + limit) else { return nil }
+            perform(step)
         }
         return now - start
     }
@@ -242,15 +238,14 @@ struct Cluster {
         return false
     }
 
-    private mutating func step() {
-        let next = pop()
-        now = max(now, next.at)
-        switch next.step {
+    private mutating func perform(_ step: Step) {
+        guard failures.isEmpty else { return }
+        switch step {
         case .timer(let index, let order):
             guard nodes[index].isAlive, nodes[index].timerOrder == order else { return }
             if let until = nodes[index].pausedUntil {
                 guard now >= until else {
-                    schedule(.timer(index, order: order), at: until)
+                    schedule.plan(.timer(index, order: order), at: until)
                     return
                 }
                 nodes[index].pausedUntil = nil
@@ -263,7 +258,7 @@ struct Cluster {
             }
             if let until = nodes[to].pausedUntil {
                 // The kernel's buffer holds it.
-                schedule(next.step, at: max(until, now) + .microseconds(10))
+                schedule.plan(step, at: max(until, now) + .microseconds(10))
                 return
             }
             nodes[to].consensus.receive(bytes.raw, from: nodes[from].process, now: now)
@@ -277,10 +272,10 @@ struct Cluster {
         for event in output.events { note(event, index) }
         for message in output.messages { transmit(message, index) }
         check(index)
-        order += 1
+        let order: UInt64 = nodes[index].timerOrder + 1
         nodes[index].timerOrder = order
         if let deadline {
-            schedule(.timer(index, order: order), at: max(deadline, now + .microseconds(1)))
+            schedule.plan(.timer(index, order: order), at: max(deadline, now + .microseconds(1)))
         }
     }
 
@@ -298,10 +293,10 @@ struct Cluster {
         } else if random.happens(loss) {
             return
         }
-        schedule(.deliver(from: from, to: to, bytes: message.bytes), at: now + latency)
+        schedule.plan(.deliver(from: from, to: to, bytes: message.bytes), at: now + latency)
         if !message.isLarge, random.happens(duplication) {
             let again = latency + random.duration(in: delay) * 3
-            schedule(.deliver(from: from, to: to, bytes: message.bytes), at: now + again)
+            schedule.plan(.deliver(from: from, to: to, bytes: message.bytes), at: now + again)
         }
     }
 
@@ -471,40 +466,5 @@ struct Cluster {
     private mutating func mix(_ word: UInt64) {
         trace = (trace ^ word ^ UInt64(bitPattern: now.nanoseconds)) &* 0x9e37_79b9_7f4a_7c15
         trace ^= trace >> 31
-    }
-
-    // MARK: The heap
-
-    private mutating func schedule(_ step: Step, at: Instant) {
-        order += 1
-        heap.append((at, order, step))
-        var child = heap.count - 1
-        while child > 0 {
-            let parent = (child - 1) / 2
-            guard isBefore(child, parent) else { break }
-            heap.swapAt(child, parent)
-            child = parent
-        }
-    }
-
-    private mutating func pop() -> (at: Instant, order: UInt64, step: Step) {
-        heap.swapAt(0, heap.count - 1)
-        let first = heap.removeLast()
-        var parent = 0
-        while true {
-            var least = parent
-            for child in [2 * parent + 1, 2 * parent + 2]
-            where child < heap.count && isBefore(child, least) {
-                least = child
-            }
-            guard least != parent else { break }
-            heap.swapAt(parent, least)
-            parent = least
-        }
-        return first
-    }
-
-    private func isBefore(_ left: Int, _ right: Int) -> Bool {
-        (heap[left].at, heap[left].order) < (heap[right].at, heap[right].order)
     }
 }

@@ -1,4 +1,5 @@
 import MeshContent
+import MeshFaults
 import MeshWire
 
 /// Nodes that exchange contents over links with a delay, in virtual time.
@@ -18,8 +19,6 @@ final class Swarm {
     }
 
     private struct Flight {
-        var at: Instant
-        var number: Int
         var from: Int
         var to: Int
         var bytes: [UInt8]
@@ -27,16 +26,15 @@ final class Swarm {
     }
 
     var nodes: [Node]
-    private(set) var now = Instant.zero
-    private var flights: [Flight] = []
-    private var number = 0
-    private let delay: Duration
+    var now: Instant { network.schedule.now }
+    private var network: VirtualNetwork<Flight> = VirtualNetwork(seed: 1, isOrdered: true)
+    private var killed: Set<Int> = []
     var isAllowed = true
     /// Most parts that a node had sent to one peer and not seen taken.
     private(set) var steps = 0
 
     init(_ count: Int, delay: Duration = .milliseconds(2)) {
-        self.delay = delay
+        network.latency = delay
         nodes = (0..<count).map { Node(exchange: ContentExchange(seed: UInt64($0))) }
         for left in 0..<count {
             for right in 0..<count where left != right {
@@ -100,7 +98,7 @@ final class Swarm {
     /// The node is gone, for all others at once.
     func kill(_ index: Int) {
         nodes[index].isUp = false
-        flights.removeAll { $0.from == index || $0.to == index }
+        killed.insert(index)
         for other in nodes.indices where other != index && nodes[other].isUp {
             nodes[other].exchange.disconnected(Self.id(index), now: now)
         }
@@ -122,11 +120,10 @@ final class Swarm {
     }
 
     /// Sends a message as if node `from` had made it.
-    func inject(_ bytes: [UInt8], from: Int, to: Int) {
-        number += 1
-        flights.append(
-            Flight(at: now + delay, number: number, from: from, to: to, bytes: bytes, isPart: false)
-        )
+    func inject(_ bytes: [UInt8], from: Int, to: Int, isPart: Bool = false) {
+        network.send(bytes, from: from, to: to) {
+            Flight(from: from, to: to, bytes: $0, isPart: isPart)
+        }
     }
 
     /// Runs until `isDone`, or for `limit` of virtual time; answers whether it was done.
@@ -137,15 +134,10 @@ final class Swarm {
         let end = now + limit
         while !isDone(self) {
             let timers = nodes.filter(\.isUp).compactMap(\.exchange.deadline)
-            let next = (timers + flights.map(\.at)).min()
+            let next = (timers + [network.schedule.next ?? .distantFuture]).min()
             guard let next, next <= end, steps < 2_000_000 else { return isDone(self) }
             steps += 1
-            now = max(now, next)
-            let due = flights.filter { $0.at <= now }.sorted {
-                ($0.at, $0.number) < ($1.at, $1.number)
-            }
-            flights.removeAll { $0.at <= now }
-            for flight in due { arrive(flight) }
+            while let (_, flight) = network.schedule.pop(until: max(now, next)) { arrive(flight) }
             for index in nodes.indices where nodes[index].isUp {
                 nodes[index].exchange.advance(to: now)
             }
@@ -155,6 +147,7 @@ final class Swarm {
     }
 
     private func arrive(_ flight: Flight) {
+        guard killed.isDisjoint(with: [flight.from, flight.to]) else { return }
         if flight.isPart, nodes[flight.from].isUp {
             nodes[flight.from].exchange.taken(by: Self.id(flight.to))
         }
@@ -193,17 +186,7 @@ final class Swarm {
                 return
             }
             if case .chunk = message { nodes[index].sentChunks += 1 }
-            number += 1
-            flights.append(
-                Flight(
-                    at: now + delay,
-                    number: number,
-                    from: index,
-                    to: Self.index(peer),
-                    bytes: twisted.encoded,
-                    isPart: isPart
-                )
-            )
+            inject(twisted.encoded, from: index, to: Self.index(peer), isPart: isPart)
         case .verify(let part):
             let isTrue = Self.hash(part.hash, part.bytes) == part.expected
             if isTrue, case .chunk(let chunk) = part.part {

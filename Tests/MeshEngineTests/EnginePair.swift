@@ -1,5 +1,6 @@
 import MeshCrypto
 import MeshEngine
+import MeshFaults
 import MeshSession
 import MeshWire
 import Testing
@@ -20,25 +21,21 @@ final class EngineWorld {
         }
     }
 
-    private struct Flight {
-        var at: Instant
-        var from: SocketAddress
-        var to: Int
-        var bytes: [UInt8]
-    }
-
-    private(set) var now = Instant(nanoseconds: 1_000_000_000)
+    var now: Instant { network.schedule.now }
     private(set) var nodes: [Node] = []
     /// Every datagram sent so far, in order.
     private(set) var wire: [[UInt8]] = []
-    /// In the order in which they land, since all take the same time.
-    private var flights = Queue<Flight>()
-    private let delay: Duration
+    private var network: VirtualNetwork<(from: Int, to: Int, bytes: [UInt8])>
     /// The person behind every node, if any.
     private let person: Identity?
-    private var chance: SeededGenerator
     /// The part of datagrams that the network loses.
-    var loss = 0.0
+    var loss = 0.0 {
+        didSet {
+            var conditions: LinkConditions = LinkConditions()
+            conditions.loss = .independent(loss)
+            network.faults.setAll(conditions)
+        }
+    }
     /// Whether a datagram from one node to another passes.
     var passes: (Int, Int) -> Bool = { _, _ in true }
     var hasMulticast = true
@@ -51,20 +48,21 @@ final class EngineWorld {
         delay: Duration = .milliseconds(1),
         person: Identity? = nil
     ) {
-        self.delay = delay
         self.person = person
-        chance = SeededGenerator(seed: seed).stream("network")
+        network = VirtualNetwork(seed: seed, start: .zero + .seconds(1), isOrdered: true)
+        network.latency = delay
         for number in 0..<count { addNode(number, seed: seed) }
     }
 
     func addNode(_ number: Int, seed: UInt64) {
         var secrets = SeededSecrets(seed: seed &* 1000 &+ UInt64(number))
         let identity = Identity(from: &secrets)
+        let address: SocketAddress = SocketAddress(node: nodes.count)
         var configuration = EngineConfiguration(
             displayName: "node \(number)",
             incarnation: secrets.word(),
             seed: seed &* 77 &+ UInt64(nodes.count),
-            dataPort: 4000
+            dataPort: address.port
         )
         configuration.person = person
         configuration.unixOrigin = 1_700_000_000
@@ -74,7 +72,6 @@ final class EngineWorld {
             secrets: secrets,
             now: now
         )
-        let address = SocketAddress(10, 0, 0, UInt8(nodes.count + 1), port: 4000)
         nodes.append(Node(engine: engine, address: address))
         drive(nodes.count - 1)
     }
@@ -89,23 +86,12 @@ final class EngineWorld {
             var bytes = outlets.batch.bytes(of: entry)
             wire.append(bytes)
             alter(&bytes)
-            switch entry.destination {
-            case .address(let address):
-                if let to = nodes.firstIndex(where: { $0.address == address }) {
-                    launch(bytes, from: index, to: to)
-                }
-            case .discovery:
-                guard hasMulticast else { continue }
-                for to in nodes.indices where to != index { launch(bytes, from: index, to: to) }
+            guard hasMulticast || entry.destination != .discovery else { continue }
+            entry.destination.forEachNode(of: nodes.count, from: index) { to in
+                guard passes(index, to) else { return }
+                network.send(bytes, from: index, to: to) { (index, to, $0) }
             }
         }
-    }
-
-    private func launch(_ bytes: [UInt8], from: Int, to: Int) {
-        guard passes(from, to), !chance.happens(loss) else { return }
-        flights.append(
-            Flight(at: now + delay, from: nodes[from].address, to: to, bytes: bytes)
-        )
     }
 
     func command(_ index: Int, _ command: Command) {
@@ -128,22 +114,18 @@ final class EngineWorld {
             let timer = nodes.indices.filter { nodes[$0].deadline != nil }.min {
                 (nodes[$0].deadline ?? .distantFuture) < (nodes[$1].deadline ?? .distantFuture)
             }
-            let arrival = flights.first?.at ?? .distantFuture
             let expiry = timer.flatMap { nodes[$0].deadline } ?? .distantFuture
-            guard min(arrival, expiry) <= end else {
-                now = end
-                return condition()
-            }
-            now = max(now, min(arrival, expiry))
-            if arrival <= expiry, let landed = flights.popFirst() {
+            if let landed = network.schedule.pop(until: min(expiry, end))?.action {
                 nodes[landed.to].engine.handle(
-                    .datagram(landed.bytes.raw, from: landed.from),
+                    .datagram(landed.bytes.raw, from: nodes[landed.from].address),
                     now: now
                 )
                 drive(landed.to)
-            } else if let timer {
+            } else if let timer, expiry <= end {
                 nodes[timer].engine.handle(.timer, now: now)
                 drive(timer)
+            } else {
+                return condition()
             }
         }
         return true

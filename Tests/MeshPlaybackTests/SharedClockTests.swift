@@ -1,3 +1,4 @@
+import MeshFaults
 import MeshPlayback
 import MeshWire
 import Testing
@@ -28,7 +29,7 @@ import Testing
         var clock: SharedClock
         var generator: SeededGenerator
         var now = Instant(nanoseconds: 5_000_000_000)
-        private var answers: [(at: Instant, message: ClockMessage)] = []
+        private var answers: Schedule<ClockMessage> = Schedule()
 
         init(seed: UInt64 = 7) {
             generator = SeededGenerator(seed: seed)
@@ -63,19 +64,13 @@ import Testing
             let end = now + duration
             while now < end {
                 now += .milliseconds(1)
-                answers.sort { $0.at < $1.at }
-                while let first = answers.first, first.at <= now {
-                    answers.removeFirst()
-                    _ = clock.receive(
-                        first.message,
-                        from: SharedClockTests.leader,
-                        now: local(first.at)
-                    )
+                while let (time, message) = answers.pop(until: now) {
+                    _ = clock.receive(message, from: SharedClockTests.leader, now: local(time))
                 }
                 if let ping = clock.poll(now: local), let way = way(&generator) {
                     let arrival = now + way.there
                     let pong = reference.receive(ping, from: SharedClockTests.other, now: arrival)
-                    if let pong { answers.append((arrival + way.back, pong)) }
+                    if let pong { answers.plan(pong, at: arrival + way.back) }
                 }
                 body(&self)
             }

@@ -1,3 +1,4 @@
+import MeshFaults
 import MeshTransport
 import MeshWire
 
@@ -19,13 +20,21 @@ struct ConnectionPair {
         var rate: Double?
         /// How long the queue before the rate may get.
         var queue: Duration = .milliseconds(100)
+
+        var conditions: LinkConditions {
+            var result: LinkConditions = LinkConditions()
+            (result.delay, result.jitter) = (delay + jitter / 2, jitter / 2)
+            (result.reorder, result.reorderBy) = (late, lateness)
+            (result.loss, result.duplicate) = (.independent(loss), duplication)
+            (result.rateBitsPerSecond, result.queue) = (rate.map { Int64($0 * 8) }, .time(queue))
+            result.isDown = isDown
+            return result
+        }
     }
 
     enum Side: Int, Sendable { case left, right }
 
     struct Flight {
-        let due: Instant
-        let order: UInt64
         let to: Side
         let space: UInt32
         let number: UInt64
@@ -34,8 +43,10 @@ struct ConnectionPair {
 
     var left: Connection
     var right: Connection
-    var link = Link()
-    var now = Instant(nanoseconds: 1_000_000_000)
+    var link: Link {
+        didSet { network.faults.setAll(link.conditions) }
+    }
+    var now: Instant { network.schedule.now }
     var space: UInt32 = 1
     /// Called for every packet that leaves; `false` loses it.
     var filter: ((Side, [UInt8], UInt64) -> Bool)?
@@ -48,11 +59,8 @@ struct ConnectionPair {
     var wakeUps = [0, 0]
     var isBusy = false
 
-    private var generator: SeededGenerator
-    private var flights: [Flight] = []
-    private var order: UInt64 = 0
+    private var network: VirtualNetwork<Flight>
     private var numbers: [[UInt32: UInt64]] = [[:], [:]]
-    private var free = [Instant.zero, Instant.zero]
     private var spins = 0
 
     init(
@@ -63,9 +71,12 @@ struct ConnectionPair {
         // Packets of one size, so that tests can count them; the search for larger ones has its own.
         var configuration = configuration
         configuration.datagramBytes = Limits.datagramFloorBytes
+        let now: Instant = .zero + .seconds(1)
         left = Connection(configuration: configuration, seed: seed, now: now)
         right = Connection(configuration: configuration, seed: seed + 1, now: now)
-        generator = SeededGenerator(seed: seed)
+        network = VirtualNetwork(seed: seed, start: now, isOrdered: true)
+        network.latency = .zero
+        network.faults.setAll(link.conditions)
         self.link = link
         left.adopt(space: space, resumed: false, now: now)
         right.adopt(space: space, resumed: false, now: now)
@@ -115,76 +126,16 @@ struct ConnectionPair {
             numbers[side.rawValue][space] = number + 1
             packets[side.rawValue] += 1
             bytes[side.rawValue] += content.count
-            transmit(content, side, space, number)
-        }
-    }
-
-    private mutating func transmit(
-        _ content: [UInt8],
-        _ side: Side,
-        _ space: UInt32,
-        _ number: UInt64
-    ) {
-        if let filter, !filter(side, content, number) { return }
-        guard !link.isDown, !generator.happens(link.loss) else { return }
-        var start = now
-        if let rate = link.rate {
-            let begin = max(free[side.rawValue], now)
-            guard begin - now <= link.queue else { return }
-            let seconds = Double(content.count + 32) / rate
-            free[side.rawValue] = begin + .nanoseconds(Int64(seconds * 1e9))
-            start = free[side.rawValue]
-        }
-        let copies = generator.happens(link.duplication) ? 2 : 1
-        for _ in 0..<copies {
-            var jitter = generator.duration(in: .zero...link.jitter)
-            if link.late > 0, generator.happens(link.late) { jitter += link.lateness }
-            order += 1
-            push(
-                Flight(
-                    due: start + link.delay + jitter,
-                    order: order,
-                    to: side == .left ? .right : .left,
-                    space: space,
-                    number: number,
-                    bytes: content
-                )
-            )
-        }
-    }
-
-    private static func isBefore(_ left: Flight, _ right: Flight) -> Bool {
-        (left.due, left.order) < (right.due, right.order)
-    }
-
-    private mutating func push(_ flight: Flight) {
-        flights.append(flight)
-        var index = flights.count - 1
-        while index > 0, Self.isBefore(flights[index], flights[(index - 1) / 2]) {
-            flights.swapAt(index, (index - 1) / 2)
-            index = (index - 1) / 2
-        }
-    }
-
-    private mutating func pop() -> Flight? {
-        guard !flights.isEmpty else { return nil }
-        flights.swapAt(0, flights.count - 1)
-        let first = flights.removeLast()
-        var index = 0
-        while true {
-            var least = index
-            for child in [2 * index + 1, 2 * index + 2]
-            where child < flights.count && Self.isBefore(flights[child], flights[least]) {
-                least = child
+            if let filter, !filter(side, content, number) { continue }
+            let other: Side = side == .left ? .right : .left
+            network.send(content, from: side.rawValue, to: other.rawValue) {
+                Flight(to: other, space: space, number: number, bytes: $0)
             }
-            guard least != index else { return first }
-            flights.swapAt(index, least)
-            index = least
         }
     }
 
     /// Forgets what is under way.
-    mutating func dropFlights() { flights = [] }
+    mutating func dropFlights() { network.schedule.removeAll() }
 
     /// Lets time pass until `end`, or until `isDone`.
     mutating func run(
@@ -198,21 +149,15 @@ struct ConnectionPair {
             for side in [Side.left, .right] {
                 if let deadline = self[side].deadline(now: now) { next = min(next, deadline) }
             }
-            if let flight = flights.first { next = min(next, flight.due) }
+            next = min(next, network.schedule.next ?? end)
             spins = next <= now ? spins + 1 : 0
             if spins > 10_000 {
                 isBusy = true
                 return
             }
-            now = max(now, next)
-            guard now < end else {
-                now = end
-                return
-            }
-            while let flight = flights.first, flight.due <= now {
-                guard let flight = pop() else { break }
-                deliver(flight)
-            }
+            network.schedule.advance(to: next)
+            guard now < end else { return }
+            while let (_, flight) = network.schedule.pop(until: now) { deliver(flight) }
             for side in [Side.left, .right] {
                 if let deadline = self[side].deadline(now: now), deadline <= now {
                     wakeUps[side.rawValue] += 1

@@ -1,4 +1,5 @@
 import MeshCrypto
+import MeshFaults
 import MeshTransport
 import MeshWire
 
@@ -72,16 +73,9 @@ final class EndpointNetwork {
         }
     }
 
-    private struct Arrival {
-        var due: Instant
-        var order: Int
-        var packet: Packet
-    }
-
-    private(set) var now = Instant.zero + .seconds(1000)
+    var now: Instant { arrivals.now }
     private(set) var nodes: [Node] = []
-    private var arrivals: [Arrival] = []
-    private var order = 0
+    private var arrivals: Schedule<Packet> = Schedule(start: .zero + .seconds(1000))
     private var lastStep = Instant.zero
     private var stepsHere = 0
     private var generator: SeededGenerator
@@ -155,8 +149,7 @@ final class EndpointNetwork {
 
     /// Puts a datagram on the link.
     func inject(_ packet: Packet) {
-        order += 1
-        arrivals.append(Arrival(due: now + packet.delay, order: order, packet: packet))
+        arrivals.plan(packet, at: now + packet.delay)
     }
 
     /// Polls a node and puts what it sends on the link.
@@ -196,16 +189,8 @@ final class EndpointNetwork {
     /// Lets virtual time pass.
     func run(for duration: Duration) {
         let end = now + duration
-        for node in nodes { flush(node) }
-        while true {
-            let arrival = arrivals.map(\.due).min() ?? .distantFuture
-            let timer = nodes.filter { !$0.isDown }.compactMap(\.deadline).min() ?? .distantFuture
-            let next = max(now, min(arrival, timer))
-            guard next <= end else { break }
-            now = next
-            step()
-        }
-        now = end
+        _ = run(until: { false }, within: duration)
+        arrivals.advance(to: end)
     }
 
     /// Runs until `condition` holds, at most so long; whether it does.
@@ -213,11 +198,11 @@ final class EndpointNetwork {
         let end = now + duration
         for node in nodes { flush(node) }
         while !condition() {
-            let arrival = arrivals.map(\.due).min() ?? .distantFuture
+            let arrival = arrivals.next ?? .distantFuture
             let timer = nodes.filter { !$0.isDown }.compactMap(\.deadline).min() ?? .distantFuture
             let next = max(now, min(arrival, timer))
             guard next <= end else { return false }
-            now = next
+            arrivals.advance(to: next)
             step()
         }
         return true
@@ -227,13 +212,10 @@ final class EndpointNetwork {
         stepsHere = now == lastStep ? stepsHere + 1 : 0
         lastStep = now
         precondition(stepsHere < 10_000, "a deadline that never moves: \(now)")
-        var due = arrivals.filter { $0.due <= now }
-        arrivals.removeAll { $0.due <= now }
-        due.sort { ($0.due, $0.order) < ($1.due, $1.order) }
-        for arrival in due {
-            for node in nodes where node.address == arrival.packet.to && !node.isDown {
-                let bytes = arrival.packet.bytes
-                node.endpoint.receive(bytes.raw, from: arrival.packet.from, now: now)
+        while let (_, packet) = arrivals.pop(until: now) {
+            for node in nodes where node.address == packet.to && !node.isDown {
+                let bytes = packet.bytes
+                node.endpoint.receive(bytes.raw, from: packet.from, now: now)
             }
         }
         for node in nodes where !node.isDown {

@@ -61,8 +61,7 @@ enum Layers {
         ],
         "CConcurrency": [],
         "HuddleTesting": [
-            "CConcurrency", "Huddle", "MeshSimulator", "MeshNet", "MeshFaults", "MeshCrypto",
-            "MeshWire",
+            "CConcurrency", "Huddle", "MeshNet", "MeshFaults", "MeshCrypto", "MeshWire",
         ],
     ]
 

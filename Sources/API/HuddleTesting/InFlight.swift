@@ -49,7 +49,7 @@ extension SimulationCore {
 
     /// Whether two participants can hear each other.
     private func reach(_ one: SimulatedParticipant, _ other: SimulatedParticipant) -> Bool {
-        network.faults { faults in
+        faults { faults in
             faults.partition.permits(from: one.index, to: other.index)
                 && faults.partition.permits(from: other.index, to: one.index)
         }

@@ -1,4 +1,5 @@
 public import MeshFaults
+import Synchronization
 
 /// The network of a simulation, and what can go wrong on it.
 ///
@@ -32,7 +33,7 @@ public struct SimulatedNetwork: Sendable {
 
     /// Gives every link these conditions.
     public func set(_ conditions: LinkConditions) {
-        core.network.faults { $0.setAll(conditions) }
+        core.faults { $0.setAll(conditions) }
     }
 
     /// Gives one direction conditions of its own, until every link gets new ones.
@@ -41,7 +42,7 @@ public struct SimulatedNetwork: Sendable {
         from sender: SimulatedParticipant,
         to receiver: SimulatedParticipant
     ) {
-        core.network.faults { $0.set(conditions, from: sender.index, to: receiver.index) }
+        core.faults { $0.set(conditions, from: sender.index, to: receiver.index) }
     }
 
     /// Splits the network: nothing passes between two of these groups.
@@ -49,14 +50,14 @@ public struct SimulatedNetwork: Sendable {
     /// Participants that no group names are one more group together, so `partition([a])` cuts `a` off.
     public func partition(_ groups: [SimulatedParticipant]...) {
         let groups = groups.map { $0.map(\.index) }
-        core.network.faults { $0.partition = Partition(groups: groups) }
+        core.faults { $0.partition = Partition(groups: groups) }
     }
 
     /// Ends every partition; loss and delay stay.
     public func heal() {
-        core.network.faults { $0.partition = Partition() }
+        core.faults { $0.partition = Partition() }
     }
 
     /// The datagrams that arrived so far, and their bytes.
-    public var delivered: (datagrams: Int, bytes: Int) { core.network.delivered }
+    public var delivered: (datagrams: Int, bytes: Int) { core.state.withLock { $0.delivered } }
 }

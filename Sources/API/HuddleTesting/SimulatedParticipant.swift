@@ -87,7 +87,7 @@ public final class SimulatedParticipant: Sendable {
 
     private func unplug() {
         gone.withLock { $0 = true }
-        core.network.unplug(index)
+        core.unplug(index)
     }
 
     /// Whether it was stopped or crashed.

@@ -108,7 +108,7 @@ public final class Simulation: Sendable {
 
     private func enter(_ name: String) async throws -> SimulatedParticipant {
         let loop = SimulatedLoop(core: core)
-        let link = core.network.makeLink(core, loop)
+        let link = core.makeLink(loop)
         var draws = SeededGenerator(seed: seed).stream("node", UInt64(link.index))
         let place = SimulatedPlace(
             loop: EventLoop(backend: loop),
@@ -150,7 +150,7 @@ public final class Simulation: Sendable {
             state.withLock { $0.participants.append(participant) }
             return participant
         } catch {
-            core.network.unplug(link.index)
+            core.unplug(link.index)
             await node.crash()
             // A host has four at most.
             await host?.closeInvites()
@@ -178,7 +178,7 @@ public final class Simulation: Sendable {
     /// - Throws: ``SimulationError/unsettled(after:_:)``, which says what is still under way.
     public func settle(within limit: Duration) async throws {
         let core = core
-        let conditions = core.network.faults { $0.conditions }
+        let conditions = core.faults { $0.conditions }
         let rest = min(limit, Self.rest + (conditions.delay + conditions.jitter) * 2)
         let box = Rest(rest: rest)
         let goal = core.aim(within: limit) { [weak self] in
@@ -200,7 +200,7 @@ public final class Simulation: Sendable {
     // MARK: The run
 
     /// A digest of every datagram that arrived so far: alike in two runs, they were the same run.
-    public var fingerprint: UInt64 { core.network.fingerprint }
+    public var fingerprint: UInt64 { core.state.withLock { $0.fingerprint } }
 }
 
 /// How long there has been rest.

@@ -1,7 +1,6 @@
 import Dispatch
 import MeshFaults
 import MeshNet
-import MeshSimulator
 import MeshWire
 import Synchronization
 
@@ -45,7 +44,12 @@ final class SimulationCore: Sendable {
 
     struct State {
         var ready: [Work] = []
-        var agenda: Schedule<Event>
+        var network: VirtualNetwork<Event>
+        /// Each node's port, or `nil` once it is unplugged.
+        var links: [SimulatedLink?] = []
+        var delivered: (datagrams: Int, bytes: Int) = (0, 0)
+        /// FNV-1a over the time, addresses and bytes of each delivered datagram.
+        var fingerprint: UInt64 = 0xcbf2_9ce4_8422_2325
         var goals: [Goal] = []
         var sleepers: [UInt64: CheckedContinuation<Void, Never>] = [:]
         /// The nodes whose turn this is.
@@ -62,13 +66,16 @@ final class SimulationCore: Sendable {
         /// Whether the simulation is over: time stands still, nothing more is planned.
         var isClosed = false
 
+        mutating func mix(_ word: UInt64) {
+            fingerprint = (fingerprint ^ word) &* 0x100_0000_01b3
+        }
+
         mutating func nextNumber() -> UInt64 {
             lastNumber += 1
             return lastNumber
         }
     }
 
-    let network: SimulatedWires
     let state: Mutex<State>
     private let clock = Atomic<Int64>(0)
     private let thread = Atomic<UInt>(0)
@@ -87,10 +94,7 @@ final class SimulationCore: Sendable {
     private static let events = 1024
 
     init(seed: UInt64) {
-        let generator = SeededGenerator(seed: seed)
-        var draws = generator.stream("network")
-        network = SimulatedWires(seed: draws.next())
-        state = Mutex(State(agenda: Schedule(ties: generator.stream("ties"))))
+        state = Mutex(State(network: VirtualNetwork(seed: seed)))
         GlobalJobs.begin()
     }
 
@@ -215,17 +219,15 @@ final class SimulationCore: Sendable {
             let open = state.goals.filter(\.isOpen)
             let checks = open.filter { $0.check != nil }.map(\.nextCheck)
             guard let limit = (open.compactMap(\.deadline) + checks).min() else { return nil }
-            guard let next = state.agenda.pop(until: limit) else { return (max(limit, now), nil) }
-            return (max(next.time, now), next.action)
+            let event: Event? = state.network.schedule.pop(until: limit)?.action
+            return (state.network.schedule.now, event)
         }
         guard let (instant, event) = next else { return false }
         clock.store(instant.nanoseconds, ordering: .relaxed)
         switch event {
         case .timer(let loop, let token)?: loop.fire(token, at: instant)
         case .sleeper(let number)?: wake(number)
-        case .datagram(let bytes, let sender, let link)?:
-            network.note(bytes, from: sender, to: link.address, at: instant)
-            link.deliver(bytes, from: sender)
+        case .datagram(let bytes, let sender, let link)?: link.deliver(bytes, from: sender)
         case nil: break
         }
         return true
@@ -261,8 +263,24 @@ final class SimulationCore: Sendable {
 
     func plan(_ event: Event, at instant: Instant) {
         state.withLock { state in
-            if !state.isClosed { state.agenda.plan(event, at: instant) }
+            if !state.isClosed { state.network.schedule.plan(event, at: instant) }
         }
+    }
+
+    func makeLink(_ loop: SimulatedLoop) -> SimulatedLink {
+        state.withLock { state in
+            let link: SimulatedLink = .init(index: state.links.count, core: self, loop: loop)
+            state.links.append(link)
+            return link
+        }
+    }
+
+    func unplug(_ index: Int) {
+        state.withLock { $0.links[index] = nil }
+    }
+
+    func faults<Result: Sendable>(_ body: (inout FaultEngine<Int>) -> Result) -> Result {
+        state.withLock { body(&$0.network.faults) }
     }
 
     /// A node has done something in this turn.
@@ -287,7 +305,7 @@ final class SimulationCore: Sendable {
                 body()
                 let sleepers = self.state.withLock { state in
                     state.isClosed = true
-                    state.agenda = Schedule(ties: SeededGenerator(seed: 0))
+                    state.network.schedule.removeAll()
                     defer { state.sleepers = [:] }
                     return state.sleepers.sorted { $0.key < $1.key }
                 }
@@ -308,7 +326,7 @@ extension SimulationCore {
                 let mustGoOn = state.withLock { state in
                     guard !state.isClosed, !Task.isCancelled, deadline > now else { return true }
                     state.sleepers[number] = continuation
-                    state.agenda.plan(.sleeper(number), at: deadline)
+                    state.network.schedule.plan(.sleeper(number), at: deadline)
                     return false
                 }
                 if mustGoOn { continuation.resume() }

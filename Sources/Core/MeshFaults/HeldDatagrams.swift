@@ -6,21 +6,7 @@ package import MeshWire
 /// and counted, never silently (`60-lab.md` §2.4).
 package struct HeldDatagrams: Sendable {
     /// One datagram that waits.
-    package struct Held: Comparable, Sendable {
-        /// When it is due.
-        package var due: Instant
-        /// Where it came from or goes to.
-        package var address: SocketAddress
-        /// Its bytes, already corrupted where the fault says so.
-        package var bytes: [UInt8]
-        fileprivate var ordinal: UInt64
-
-        package static func == (left: Held, right: Held) -> Bool { left.ordinal == right.ordinal }
-
-        package static func < (left: Held, right: Held) -> Bool {
-            (left.due, left.ordinal) < (right.due, right.ordinal)
-        }
-    }
+    package typealias Held = (address: SocketAddress, bytes: [UInt8])
 
     /// The most bytes that may wait, 64 MiB.
     package static let byteLimit = 64 << 20
@@ -28,14 +14,13 @@ package struct HeldDatagrams: Sendable {
     /// How many datagrams found no room.
     package private(set) var overflowed: UInt64 = 0
 
-    private var heap = Heap<Held>()
+    private var schedule: Schedule<Held> = Schedule()
     private var byteCount = 0
-    private var ordinal: UInt64 = 0
 
     package init() {}
 
     /// When the next datagram is due; `nil` if none waits.
-    package var deadline: Instant? { heap.first?.due }
+    package var deadline: Instant? { schedule.next }
 
     /// Holds every delivery of a datagram that was submitted at `now`.
     package mutating func hold(
@@ -52,17 +37,14 @@ package struct HeldDatagrams: Sendable {
             var copy = bytes
             delivery.corrupt(&copy)
             byteCount += copy.count
-            ordinal &+= 1
-            heap.insert(
-                Held(due: now + delivery.delay, address: address, bytes: copy, ordinal: ordinal)
-            )
+            schedule.plan((address, copy), at: now + delivery.delay)
         }
     }
 
     /// Takes out the next datagram that is due at `now`.
     package mutating func popDue(now: Instant) -> Held? {
-        guard let first = heap.first, first.due <= now else { return nil }
+        guard let first = schedule.pop(until: now)?.action else { return nil }
         byteCount -= first.bytes.count
-        return heap.popFirst()
+        return first
     }
 }

@@ -92,7 +92,7 @@ package enum FigureNetwork: Hashable, Sendable {
     }
 
     /// When its links carry nothing.
-    var outages: Links.Outages? {
+    var outages: Outages? {
         self == .bursts ? .init(percent: 10, mean: .milliseconds(100)) : nil
     }
 }

@@ -99,7 +99,7 @@ package struct FlowRun {
     private var queue = QueueFigures()
     private var flows: [Flow]
     private var schedule: Schedule<Event>
-    private var now = Self.start
+    private var now: Instant { schedule.now }
 
     /// Since when and until when what comes to the senders gets the stamp of the beginning.
     private var standstill: (began: Instant, ends: Instant)?
@@ -117,14 +117,14 @@ package struct FlowRun {
         configuration: TransportConfiguration = TransportConfiguration()
     ) {
         let generator = SeededGenerator(seed: seed)
-        schedule = Schedule(ties: generator.stream("ties"))
+        schedule = Schedule(start: Self.start, ties: generator.stream("ties"))
         var bottleneck = LinkConditions()
         bottleneck.rateBitsPerSecond = rateBitsPerSecond
         bottleneck.queue = queue
         self.bottleneck = LinkFaults(bottleneck, seed: seed, from: "sender", to: "path")
         forward = LinkFaults(path, seed: seed, from: "path", to: "receiver")
         backward = LinkFaults(path, seed: seed, from: "receiver", to: "sender")
-        let now = now
+        let now = Self.start
         flows = plans.enumerated().map { place, plan in
             var draws = generator.stream("flow", UInt64(place))
             func connection() -> Connection {
@@ -165,7 +165,6 @@ package struct FlowRun {
     package mutating func run(until end: Duration) {
         let limit = Self.start + end
         while let (time, event) = schedule.pop(until: limit) {
-            now = max(now, time)
             switch event {
             case .packet(let flow, let end, let number, let bytes):
                 take(bytes, number, flow, end)
@@ -193,7 +192,6 @@ package struct FlowRun {
                 compete(flow)
             }
         }
-        now = limit
     }
 
     // MARK: One end

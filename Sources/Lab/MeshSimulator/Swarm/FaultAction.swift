@@ -22,7 +22,7 @@ package enum FaultAction: Hashable, Sendable {
     /// A node's process dies after its next stimulus, before it has sent anything.
     case crashBeforeSending(Int)
     /// All links are out for parts of the time; `nil` ends that.
-    case outages(Links.Outages?)
+    case outages(Outages?)
     /// Everything from one node to another is held back for a while, then arrives at once.
     case clog(from: Int, to: Int, for: Duration)
     /// Messages of these codes are lost with this chance; no codes end that.

@@ -1,4 +1,4 @@
-import MeshFaults
+package import MeshFaults
 package import MeshWire
 
 /// Virtual time, a virtual network and the nodes on it; one thread, one agenda, one seed.
@@ -18,11 +18,14 @@ package final class World<Process: SimulatedProcess> {
     }
 
     /// The world's time.
-    package private(set) var time = Instant.zero
+    package var time: Instant { network.schedule.now }
     /// The nodes, by their number.
     package private(set) var nodes: [SimulatedNode<Process>] = []
     /// The network's faults; may be changed between steps.
-    package var faults: Links
+    package var faults: FaultEngine<Int> {
+        get { network.faults }
+        _modify { yield &network.faults }
+    }
     /// The record of the run.
     package var trace = Trace()
     /// How many datagrams were delivered, and how many bytes.
@@ -44,14 +47,15 @@ package final class World<Process: SimulatedProcess> {
     }
 
     /// What every datagram spends on the way besides the faults.
-    package var baseDelay = Duration.microseconds(50)
+    package var baseDelay: Duration {
+        get { network.latency }
+        set { network.latency = newValue }
+    }
     /// Says of a datagram, and from and to whom it goes, whether it reaches the links at all.
     package var gate: ((_ bytes: [UInt8], _ from: Int, _ to: Int) -> Bool)?
 
-    private var agenda: Agenda
-    private var datagrams = Slots<[UInt8]>()
-    private var commands = Slots<Process.Command?>()
-    private var deliveries: [Delivery] = []
+    private var network: VirtualNetwork<WorldEvent>
+    private var commands: [Process.Command] = []
     private var moves: UInt8 = 0
     /// The chance of drops and floods.
     private var mischief: SeededGenerator
@@ -61,11 +65,8 @@ package final class World<Process: SimulatedProcess> {
 
     /// An empty world of this seed.
     package init(seed: UInt64) {
-        let generator = SeededGenerator(seed: seed)
-        var network = generator.stream("network")
-        agenda = Agenda(ties: generator.stream("ties"))
-        faults = Links(seed: network.next())
-        mischief = generator.stream("mischief")
+        network = VirtualNetwork(seed: seed)
+        mischief = SeededGenerator(seed: seed).stream("mischief")
     }
 
     /// Adds a machine without a process and answers its number.
@@ -73,22 +74,12 @@ package final class World<Process: SimulatedProcess> {
         let index = nodes.count
         let address = address(of: index)
         nodes.append(SimulatedNode(index: index, address: address, clock: clock))
-        faults.addNode()
+        faults.resetTimedFaults()
         return index
     }
 
     /// Where the node of this number receives, whether it was added yet or not.
-    package func address(of index: Int) -> SocketAddress { address(of: index, network: 0) }
-
-    private func address(of index: Int, network: UInt8) -> SocketAddress {
-        SocketAddress(
-            10,
-            network,
-            UInt8(index >> 8),
-            UInt8(index & 255),
-            port: UInt16(20_000 + index)
-        )
-    }
+    package func address(of index: Int) -> SocketAddress { SocketAddress(node: index) }
 
     /// Gives a node a new address; what is sent to the old one is lost.
     package func move(_ index: Int) {
@@ -96,14 +87,7 @@ package final class World<Process: SimulatedProcess> {
         // A network of its own for each move: 10.1, 10.2 and so on.
         repeat { moves &+= 1 } while moves == node.network
         node.network = moves
-        node.address = address(of: index, network: moves)
-    }
-
-    /// The node that receives at `address`.
-    package func node(at address: SocketAddress) -> Int? {
-        // The number stands in the address's last two bytes.
-        let index = Int(address.low & 0xffff)
-        return index < nodes.count && nodes[index].address == address ? index : nil
+        node.address = SocketAddress(node: index, subnet: moves)
     }
 
     /// Starts a process on a node that has none, and answers what it says first.
@@ -139,14 +123,7 @@ package final class World<Process: SimulatedProcess> {
         guard node.process != nil, !node.isPaused else { return }
         node.isPaused = true
         record(index, .pause, "for \(duration)")
-        agenda.plan(
-            Agenda.Entry(
-                time: time + duration,
-                kind: .resume,
-                node: Int32(index),
-                incarnation: node.incarnation
-            )
-        )
+        plan(.resume(node.incarnation), for: index, at: time + duration)
     }
 
     /// Lets a node's process die after its next stimulus, before it has sent or said anything.
@@ -189,21 +166,14 @@ package final class World<Process: SimulatedProcess> {
                 }
             }
             let late = mischief.duration(in: .zero...(.milliseconds(1)))
-            deliver(from: nodes[from], to: index, after: late) { $0 = bytes }
+            inject(bytes, from: from, to: index, after: late)
         }
     }
 
     /// Gives a command to a node's process at `instant`; a process started later never gets it.
     package func submit(_ command: Process.Command, to index: Int, at instant: Instant) {
-        agenda.plan(
-            Agenda.Entry(
-                time: max(time, instant),
-                kind: .command,
-                node: Int32(index),
-                incarnation: nodes[index].incarnation,
-                slot: commands.put(nil) { $0 = command }
-            )
-        )
+        plan(.command(commands.count, nodes[index].incarnation), for: index, at: max(time, instant))
+        commands.append(command)
     }
 
     /// Gives a command to a node's process now, and answers what it says to that.
@@ -217,11 +187,9 @@ package final class World<Process: SimulatedProcess> {
     ///
     /// The world's time is then `limit`.
     package func step(until limit: Instant) -> Step? {
-        while let entry = agenda.pop(until: limit) {
-            time = entry.time
-            if let step = perform(entry) { return step }
+        while let (_, event) = network.schedule.pop(until: limit) {
+            if let step = perform(event) { return step }
         }
-        time = max(time, limit)
         return nil
     }
 
@@ -231,61 +199,50 @@ package final class World<Process: SimulatedProcess> {
     }
 
     // 1. Wait for readiness, deadline or command: the agenda's next entry.
-    private func perform(_ entry: Agenda.Entry) -> Step? {
-        let node = nodes[Int(entry.node)]
-        switch entry.kind {
-        case .datagram:
-            if mustWait(node, entry) { return nil }
-            // The bytes leave their slot for as long as the node handles them.
-            var bytes: [UInt8] = []
-            datagrams.exchange(entry.slot, &bytes)
-            let step = deliver(bytes, entry, to: node)
-            datagrams.exchange(entry.slot, &bytes)
-            datagrams.release(entry.slot)
-            return step
-        case .timer: return wake(node, entry)
-        case .command:
-            var command: Process.Command?
-            commands.exchange(entry.slot, &command)
-            commands.release(entry.slot)
-            guard let command, node.incarnation == entry.incarnation else { return nil }
-            return drive(node, command)
-        case .resume:
-            guard node.incarnation == entry.incarnation, node.isPaused else { return nil }
-            return resume(node)
+    private func perform(_ event: WorldEvent) -> Step? {
+        let node = nodes[event.node]
+        switch event.kind {
+        case .datagram(let bytes, let from, let subnet):
+            if mustWait(node, event) { return nil }
+            return deliver(bytes, from: from, subnet: subnet, to: node)
+        case .timer(node.incarnation): return wake(node)
+        case .command(let index, node.incarnation): return drive(node, commands[index])
+        case .resume(node.incarnation) where node.isPaused: return resume(node)
+        case .timer, .command, .resume: return nil
         }
+    }
+
+    private func plan(_ kind: WorldEvent.Kind, for node: Int, at instant: Instant) {
+        network.schedule.plan(WorldEvent(node: node, kind: kind), at: instant)
     }
 
     /// Whether a slow node is busy still, so that the datagram was put off or, behind too many
     /// others, lost.
-    private func mustWait(_ node: SimulatedNode<Process>, _ entry: Agenda.Entry) -> Bool {
+    private func mustWait(_ node: SimulatedNode<Process>, _ event: WorldEvent) -> Bool {
         guard node.cost > .zero || node.backlog > 0 else { return false }
-        if entry.isPutOff { node.backlog -= 1 }
+        if event.isDeferred { node.backlog -= 1 }
         guard node.busyUntil > time else {
             node.busyUntil = time + node.cost
             return false
         }
-        guard node.backlog < SimulatedNode<Process>.socketBuffer else {
-            datagrams.release(entry.slot)
-            return true
-        }
+        guard node.backlog < SimulatedNode<Process>.socketBuffer else { return true }
         node.backlog += 1
-        var later = entry
-        later.isPutOff = true
-        later.time = node.busyUntil
-        agenda.plan(later)
+        var later = event
+        later.isDeferred = true
+        network.schedule.plan(later, at: node.busyUntil)
         return true
     }
 
     private func deliver(
         _ bytes: [UInt8],
-        _ entry: Agenda.Entry,
+        from: Int,
+        subnet: UInt8,
         to node: SimulatedNode<Process>
     ) -> Step? {
         guard node.process != nil else { return nil }
         delivered.datagrams &+= 1
         delivered.bytes &+= UInt64(bytes.count)
-        let sender = address(of: Int(entry.from), network: entry.network)
+        let sender = SocketAddress(node: from, subnet: subnet)
         guard !node.isPaused else {
             keep(.datagram(bytes, from: sender), for: node)
             return nil
@@ -295,7 +252,7 @@ package final class World<Process: SimulatedProcess> {
             node: node.index,
             kind: .datagram,
             byteCount: bytes.count,
-            from: Int(entry.from)
+            from: from
         )
         trace.record(event, bytes: bytes)
         // 2. Read the clock once: the node asks its own inside `drive` and nowhere else.
@@ -304,8 +261,8 @@ package final class World<Process: SimulatedProcess> {
     }
 
     /// Handles the pending wake-up of a node; its deadline may have moved to later meanwhile.
-    private func wake(_ node: SimulatedNode<Process>, _ entry: Agenda.Entry) -> Step? {
-        guard node.incarnation == entry.incarnation, node.planned == entry.time else { return nil }
+    private func wake(_ node: SimulatedNode<Process>) -> Step? {
+        guard node.planned == time else { return nil }
         node.planned = nil
         guard let armed = node.armed, !node.isPaused else { return nil }
         if armed > time {
@@ -330,14 +287,7 @@ package final class World<Process: SimulatedProcess> {
     private func arm(_ node: SimulatedNode<Process>) {
         guard let armed = node.armed, armed < node.planned ?? .distantFuture else { return }
         node.planned = armed
-        agenda.plan(
-            Agenda.Entry(
-                time: armed,
-                kind: .timer,
-                node: Int32(node.index),
-                incarnation: node.incarnation
-            )
-        )
+        plan(.timer(node.incarnation), for: node.index, at: armed)
     }
 
     private func drive(_ node: SimulatedNode<Process>, _ command: Process.Command) -> Step? {
@@ -384,14 +334,13 @@ package final class World<Process: SimulatedProcess> {
         }
         if !node.batch.isEmpty {
             for entry in node.batch.entries {
-                switch entry.destination {
-                case .address(let address):
-                    if let to = self.node(at: address) { send(entry, of: node, to: to) }
-                case .discovery:
-                    for to in nodes.indices where to != node.index {
-                        send(entry, of: node, to: to)
-                    }
-                }
+                let bytes: [UInt8] = node.batch.bytes(of: entry)
+                entry.destination.forEachNode(
+                    of: nodes.count,
+                    from: node.index,
+                    address: { nodes[$0].address },
+                    { send(bytes, from: node, to: $0) }
+                )
             }
             node.batch.removeAll()
         }
@@ -405,67 +354,41 @@ package final class World<Process: SimulatedProcess> {
     }
 
     /// Sends bytes in the name of a node, as somebody who kept or forged a datagram could.
-    package func inject(_ bytes: [UInt8], from: Int, to: Int) {
-        deliver(from: nodes[from], to: to, after: baseDelay) { $0 = bytes }
+    package func inject(_ bytes: [UInt8], from: Int, to: Int, after delay: Duration? = nil) {
+        let arrival: Instant = time + (delay ?? baseDelay)
+        plan(.datagram(bytes, from: from, subnet: nodes[from].network), for: to, at: arrival)
     }
 
-    private func deliver(
-        from node: SimulatedNode<Process>,
-        to: Int,
-        after delay: Duration,
-        _ fill: (inout [UInt8]) -> Void
-    ) {
-        agenda.plan(
-            Agenda.Entry(
-                time: time + delay,
-                kind: .datagram,
-                node: Int32(to),
-                from: Int32(node.index),
-                network: node.network,
-                slot: datagrams.put([], fill)
-            )
-        )
-    }
-
-    private func send(_ entry: DatagramBatch.Entry, of node: SimulatedNode<Process>, to: Int) {
-        if let gate, !gate(node.batch.bytes(of: entry), node.index, to) { return }
-        if let drops, isDropped(entry, of: node, drops) { return }
-        if keepsRecent { remember(entry, of: node, to: to) }
-        faults.submit(
-            byteCount: entry.byteCount,
-            from: node.index,
-            to: to,
-            now: time,
-            into: &deliveries
-        )
-        for delivery in deliveries {
-            deliver(from: node, to: to, after: baseDelay + delivery.delay) { copy in
-                copy.removeAll(keepingCapacity: true)
-                node.batch.copy(entry, into: &copy)
-                delivery.corrupt(&copy)
-            }
+    private func send(_ bytes: [UInt8], from node: SimulatedNode<Process>, to: Int) {
+        if let gate, !gate(bytes, node.index, to) { return }
+        if let drops, let code = Process.messageCode(in: bytes), drops.codes.contains(code) {
+            if mischief.happens(drops.probability) { return }
         }
-        deliveries.removeAll(keepingCapacity: true)
-    }
-
-    private func isDropped(
-        _ entry: DatagramBatch.Entry,
-        of node: SimulatedNode<Process>,
-        _ drops: Drops
-    ) -> Bool {
-        let bytes = node.batch.bytes(of: entry)
-        guard let code = Process.messageCode(in: bytes), drops.codes.contains(code) else {
-            return false
+        if keepsRecent {
+            if recent.count >= Self.recentCount { recent.removeFirst(Self.recentCount / 2) }
+            recent.append((bytes, node.index, to))
         }
-        return mischief.happens(drops.probability)
-    }
-
-    private func remember(_ entry: DatagramBatch.Entry, of node: SimulatedNode<Process>, to: Int) {
-        if recent.count >= Self.recentCount { recent.removeFirst(Self.recentCount / 2) }
-        recent.append((node.batch.bytes(of: entry), node.index, to))
+        network.send(bytes, from: node.index, to: to) {
+            WorldEvent(node: to, kind: .datagram($0, from: node.index, subnet: node.network))
+        }
     }
 
     private func record(_ node: Int?, _ kind: TraceEvent.Kind, _ text: String = "") {
         trace.record(TraceEvent(time: time, node: node, kind: kind, text: text))
     }
+}
+
+/// Declared outside the generic class, so that the schedule is always specialized.
+private struct WorldEvent {
+    enum Kind {
+        case datagram([UInt8], from: Int, subnet: UInt8)
+        case timer(_ incarnation: UInt32)
+        case command(_ index: Int, _ incarnation: UInt32)
+        case resume(_ incarnation: UInt32)
+    }
+
+    let node: Int
+    let kind: Kind
+    /// Whether the event is part of a slow node's backlog.
+    var isDeferred: Bool = false
 }
