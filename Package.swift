@@ -96,14 +96,15 @@ let package = Package(
         layer("Core/MeshCrypto", ["CSodium", "MeshWire"]),
         layer("Core/MeshTransport", ["MeshCrypto", "MeshWire"]),
         layer("Core/MeshConsensus", ["MeshWire"]),
-        layer("Core/MeshSession", ["MeshConsensus", "MeshWire"]),
+        layer("Core/MeshTimeline", ["MeshWire"]),
+        layer("Core/MeshSession", ["MeshConsensus", "MeshTimeline", "MeshWire"]),
         layer("Core/MeshContent", ["MeshWire"]),
-        layer("Core/MeshPlayback", ["MeshWire"]),
+        layer("Core/MeshPlayback", ["MeshTimeline", "MeshWire"]),
         layer(
             "Core/MeshEngine",
             [
                 "MeshTransport", "MeshConsensus", "MeshSession", "MeshPlayback", "MeshCrypto",
-                "MeshWire",
+                "MeshTimeline", "MeshWire",
             ]
         ),
         layer("Core/MeshFaults", ["MeshWire"]),
@@ -112,7 +113,7 @@ let package = Package(
             "Lab/MeshSimulator",
             [
                 "MeshEngine", "MeshFaults", "MeshTransport", "MeshConsensus", "MeshSession",
-                "MeshPlayback", "MeshCrypto", "MeshWire",
+                "MeshPlayback", "MeshCrypto", "MeshTimeline", "MeshWire",
             ]
         ),
 
@@ -124,7 +125,7 @@ let package = Package(
             [
                 "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshTransport",
                 "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MeshCrypto",
-                "MeshWire",
+                "MeshTimeline", "MeshWire",
             ]
         ),
         layer("CLI/HuddleConsole", ["Huddle", "MeshWire"]),
@@ -153,7 +154,8 @@ let package = Package(
                 "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
                 "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine",
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
-                "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshWire",
+                "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
+                "MeshWire",
                 "CBuildInfo", "CQREncode",
             ],
             path: "Sources/CLI/HuddleCommand",
@@ -161,7 +163,10 @@ let package = Package(
         ),
 
         // What the machine shows and plays.
-        layer("API/HuddleMedia", ["Huddle", "MeshPlayback", "MeshNet", "MeshWire"]),
+        layer(
+            "API/HuddleMedia",
+            ["Huddle", "MeshPlayback", "MeshNet", "MeshTimeline", "MeshWire"]
+        ),
 
         // Apple's names; nothing above imports them.
         layer("Apple/Combine"),
@@ -173,7 +178,8 @@ let package = Package(
         layer(
             "Apple/AVFoundation",
             [
-                "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback", "MeshWire",
+                "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback",
+                "MeshTimeline", "MeshWire",
             ],
             classic + [.strictMemorySafety()]
         ),
@@ -213,17 +219,20 @@ let package = Package(
             dependencies: ["MeshConsensus", "MeshFaults", "MeshWire", "TestSupport"],
             swiftSettings: common
         ),
-        tests("MeshSessionTests", ["MeshSession", "MeshConsensus", "MeshWire"]),
+        tests("MeshSessionTests", ["MeshSession", "MeshConsensus", "MeshTimeline", "MeshWire"]),
         tests("MeshContentTests", ["MeshContent", "MeshFaults", "MeshWire"]),
         tests(
             "MeshPlaybackTests",
-            ["MeshPlayback", "MeshSimulator", "MeshFaults", "MeshSession", "MeshWire"]
+            [
+                "MeshPlayback", "MeshSimulator", "MeshFaults", "MeshSession", "MeshTimeline",
+                "MeshWire",
+            ]
         ),
         tests(
             "MeshEngineTests",
             [
                 "MeshEngine", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
-                "MeshPlayback", "MeshCrypto", "MeshFaults", "MeshWire",
+                "MeshPlayback", "MeshCrypto", "MeshFaults", "MeshTimeline", "MeshWire",
             ]
         ),
         tests("MeshFaultsTests", ["MeshFaults", "MeshWire"]),
@@ -232,7 +241,7 @@ let package = Package(
             "MeshSimulatorTests",
             [
                 "MeshSimulator", "MeshEngine", "MeshFaults", "MeshTransport", "MeshConsensus",
-                "MeshSession", "MeshPlayback", "MeshCrypto", "MeshWire",
+                "MeshSession", "MeshPlayback", "MeshCrypto", "MeshTimeline", "MeshWire",
             ]
         ),
         tests("ScenarioTests", ["MeshSimulator"], files: ["Scenarios"]),
@@ -250,7 +259,7 @@ let package = Package(
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshTransport", "MeshPlayback",
-                "MeshWire",
+                "MeshTimeline", "MeshWire",
             ]
         ),
         // A SharePlay program as others write them, which the tests run as processes of their own.
@@ -285,13 +294,13 @@ let package = Package(
         ),
         tests(
             "HuddleMediaTests",
-            ["HuddleMedia", "Huddle", "MeshPlayback", "MeshNet", "MeshWire"]
+            ["HuddleMedia", "Huddle", "MeshPlayback", "MeshNet", "MeshTimeline", "MeshWire"]
         ),
         tests(
             "AVFoundationTests",
             [
                 "AVFoundation", "GroupActivities", "Combine", "HuddleTesting", "Huddle",
-                "MeshPlayback", "MeshWire",
+                "MeshPlayback", "MeshTimeline", "MeshWire",
             ]
         ),
         tests("CombineTests", ["Combine"]),
@@ -335,7 +344,7 @@ if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
     let optimized: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
         "MeshSession", "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MeshNet",
-        "MessageCoding",
+        "MessageCoding", "MeshTimeline",
     ]
     add(.unsafeFlags(["-Onone"])) { !optimized.contains($0.name) }
 }

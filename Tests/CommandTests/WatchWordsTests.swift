@@ -1,6 +1,7 @@
 import HuddleConsole
 import HuddleMedia
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 import Testing
 

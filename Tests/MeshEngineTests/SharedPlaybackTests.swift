@@ -2,6 +2,7 @@ import MeshConsensus
 import MeshEngine
 import MeshPlayback
 import MeshSession
+import MeshTimeline
 import MeshWire
 import Testing
 

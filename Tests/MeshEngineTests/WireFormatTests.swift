@@ -5,6 +5,7 @@ import MeshCrypto
 import MeshEngine
 import MeshPlayback
 import MeshSession
+import MeshTimeline
 import MeshTransport
 import MeshWire
 import Testing

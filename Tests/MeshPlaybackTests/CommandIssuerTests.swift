@@ -1,4 +1,5 @@
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 import Testing
 

@@ -1,5 +1,6 @@
 import MeshPlayback
 import MeshSimulator
+import MeshTimeline
 import MeshWire
 import Testing
 

@@ -1,5 +1,6 @@
 import MeshPlayback
 import MeshSimulator
+import MeshTimeline
 import MeshWire
 
 /// Some players in virtual time, each kept in step with one timeline that the test writes.

@@ -1,4 +1,5 @@
 import MeshSession
+import MeshTimeline
 import MeshWire
 import TestSupport
 import Testing

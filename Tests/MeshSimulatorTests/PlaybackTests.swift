@@ -2,6 +2,7 @@ import Foundation
 import MeshFaults
 import MeshPlayback
 import MeshSimulator
+import MeshTimeline
 import MeshWire
 import Testing
 

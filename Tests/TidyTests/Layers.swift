@@ -13,25 +13,26 @@ enum Layers {
         "MeshCrypto": ["CSodium", "MeshWire"],
         "MeshTransport": ["MeshCrypto", "MeshWire"],
         "MeshConsensus": ["MeshWire"],
-        "MeshSession": ["MeshConsensus", "MeshWire"],
+        "MeshTimeline": ["MeshWire"],
+        "MeshSession": ["MeshConsensus", "MeshTimeline", "MeshWire"],
         "MeshContent": ["MeshWire"],
-        "MeshPlayback": ["MeshWire"],
+        "MeshPlayback": ["MeshTimeline", "MeshWire"],
         "MeshEngine": [
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
-            "MeshPlayback", "MeshWire",
+            "MeshPlayback", "MeshTimeline", "MeshWire",
         ],
         "MeshFaults": ["MeshWire"],
         "MessageCoding": ["MeshWire"],
         "MeshSimulator": [
             "MeshEngine", "MeshFaults", "MeshCrypto", "MeshTransport", "MeshConsensus",
-            "MeshSession", "MeshContent", "MeshPlayback", "MeshWire",
+            "MeshSession", "MeshContent", "MeshPlayback", "MeshTimeline", "MeshWire",
         ],
         "MeshStore": ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"],
         "MeshNet": ["CLinux", "MeshWire"],
         "Huddle": [
             "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshCrypto", "MeshTransport",
             "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MessageCoding",
-            "MeshWire",
+            "MeshTimeline", "MeshWire",
         ],
         "HuddleConsole": ["Huddle", "MeshWire"],
         "HuddleControl": [
@@ -49,15 +50,16 @@ enum Layers {
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
             "MeshStore", "MeshFaults", "CBuildInfo", "CQREncode",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
-            "MeshPlayback", "MessageCoding", "MeshWire",
+            "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
-        "HuddleMedia": ["Huddle", "MeshPlayback", "MeshNet", "MeshWire"],
+        "HuddleMedia": ["Huddle", "MeshPlayback", "MeshNet", "MeshTimeline", "MeshWire"],
         "Examples": ["GroupActivities", "Huddle"],
         "Combine": [],
         "GroupActivities": ["Huddle", "Combine", "CoreTransferable", "MessageCoding", "MeshWire"],
         "CoreTransferable": [],
         "AVFoundation": [
-            "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback", "MeshWire",
+            "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback", "MeshTimeline",
+            "MeshWire",
         ],
         "CConcurrency": [],
         "HuddleTesting": [
@@ -88,6 +90,7 @@ enum Layers {
     static let sansIO: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
         "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MessageCoding",
+        "MeshTimeline",
     ]
 
     /// The files that may import a C library where their module's rule is one file, not all.
@@ -141,7 +144,7 @@ enum Layers {
         "Sources/Core/MeshWire/Limits.swift",
         "Sources/Core/MeshWire/Playback/ItemID.swift",
         "Sources/Core/MeshWire/Playback/SessionInstant.swift",
-        "Sources/Core/MeshWire/Playback/Timeline.swift",
+        "Sources/Core/MeshWire/Playback/SuspensionReason.swift",
         "Sources/Core/MeshWire/SocketAddress.swift",
         "Sources/Core/MeshWire/WireError.swift",
         // What a node is configured with and what its statistics are.

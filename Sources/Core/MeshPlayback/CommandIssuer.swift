@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// One thing that a program's own player is told (`50-journal-and-playback.md` B4.3, 4.5).

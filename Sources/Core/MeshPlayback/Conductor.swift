@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// What the leader of the room does for a session's playback: it starts what all are ready for, and ends a wait

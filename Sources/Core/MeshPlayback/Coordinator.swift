@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// How one participant's player goes with the others' (`50-journal-and-playback.md` B4).

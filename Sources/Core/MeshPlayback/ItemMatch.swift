@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// Whether two people have the same film on (`50-journal-and-playback.md` B10).

@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// What the room's log says of a session's playback, as one participant sees it.

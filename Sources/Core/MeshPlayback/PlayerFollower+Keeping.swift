@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshWire
 
 // What is done about each phase of a timeline.

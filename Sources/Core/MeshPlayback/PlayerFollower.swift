@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// Makes one player show what everybody sees (`50-journal-and-playback.md` B5, B6).

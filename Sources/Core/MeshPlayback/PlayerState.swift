@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshWire
 
 /// What a player was told, and what it said of itself: as much as is known of what it does.

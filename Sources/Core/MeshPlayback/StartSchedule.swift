@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshWire
 
 /// What a player taught about its starts: how long it takes to show another frame, and how far it jumps as it

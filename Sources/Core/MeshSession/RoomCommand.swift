@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// What a process asks of the room's replicated state.

@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// One activity running in the room.

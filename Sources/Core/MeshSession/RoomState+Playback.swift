@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshWire
 
 extension RoomState {

@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshWire
 
 // What each operation makes of a session's playback. A refused one throws before anything is kept.

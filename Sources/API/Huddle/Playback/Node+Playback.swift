@@ -3,6 +3,7 @@ import MeshEngine
 import MeshNet
 import MeshPlayback
 import MeshSession
+import MeshTimeline
 import MeshWire
 import Synchronization
 

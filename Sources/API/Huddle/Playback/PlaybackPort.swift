@@ -1,4 +1,5 @@
 package import MeshPlayback
+package import MeshTimeline
 package import MeshWire
 import Synchronization
 

@@ -1,5 +1,6 @@
 package import Huddle
 package import MeshPlayback
+package import MeshTimeline
 package import MeshWire
 import Synchronization
 

@@ -1,3 +1,4 @@
+package import MeshTimeline
 package import MeshWire
 
 /// What the desktop sees of a player, in the words of "MPRIS D-Bus Interface Specification" 2.2.

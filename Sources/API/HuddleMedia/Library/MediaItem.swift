@@ -1,5 +1,6 @@
 import Foundation
 package import Huddle
+package import MeshTimeline
 package import MeshWire
 
 /// Something that this node can play: its own copy of what a session watches, or an address that all can open.

@@ -1,4 +1,5 @@
 import MeshPlayback
+package import MeshTimeline
 package import MeshWire
 
 /// What this node can play, in the order in which its user named it, beside what the session has on.

@@ -1,6 +1,7 @@
 package import Huddle
 package import MeshNet
 package import MeshPlayback
+package import MeshTimeline
 package import MeshWire
 import Synchronization
 

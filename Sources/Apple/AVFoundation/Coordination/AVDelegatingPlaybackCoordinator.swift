@@ -3,6 +3,7 @@ import GroupActivities
 import Huddle
 import HuddleMedia
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 import Synchronization
 

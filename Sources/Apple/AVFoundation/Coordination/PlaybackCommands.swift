@@ -1,5 +1,6 @@
 public import Foundation
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 /// Something that a program's own player is told.

@@ -3,6 +3,7 @@ import Foundation
 import Huddle
 import HuddleMedia
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 import Synchronization
 

@@ -1,5 +1,6 @@
 import HuddleMedia
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 /// What a program can see change of an ``AVPlayer``.

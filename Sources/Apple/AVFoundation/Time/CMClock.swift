@@ -1,4 +1,5 @@
 import Huddle
+package import MeshTimeline
 package import MeshWire
 import Synchronization
 

@@ -1,5 +1,6 @@
 import HuddleConsole
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 /// What the others did, in sentences for the screen.

@@ -4,6 +4,7 @@ import HuddleControl
 import HuddleMedia
 import MeshFaults
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 /// What the command line of `huddle watch` asks for; every mistake in it shows before anything begins.

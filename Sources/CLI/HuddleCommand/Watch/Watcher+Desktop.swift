@@ -3,6 +3,7 @@ import HuddleConsole
 import HuddleMedia
 import MeshNet
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 // The desktop around the player: media keys, a machine that sleeps.

@@ -3,6 +3,7 @@ import HuddleConsole
 import HuddleMedia
 import MeshNet
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 // Who watches along, and how others come in.

@@ -3,6 +3,7 @@ import HuddleConsole
 import HuddleMedia
 import MeshNet
 import MeshPlayback
+import MeshTimeline
 import MeshWire
 
 /// Joins one person's player to the room's session of films: what is on, what comes next, who did what.

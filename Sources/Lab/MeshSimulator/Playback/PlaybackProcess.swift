@@ -2,6 +2,7 @@ import MeshConsensus
 package import MeshEngine
 import MeshPlayback
 import MeshSession
+package import MeshTimeline
 package import MeshWire
 
 /// A whole participant on a simulated node: the engine, a coordinator, a follower and a model player, joined as

@@ -2,6 +2,7 @@ import MeshConsensus
 import MeshEngine
 import MeshPlayback
 import MeshSession
+package import MeshTimeline
 package import MeshWire
 
 /// Some people who watch a film together, each on a machine with a clock and a player of its own, in virtual time.

@@ -1,3 +1,5 @@
+package import MeshWire
+
 /// All that the room's log says of a session's playback: items, who is where, what comes next, who may what.
 ///
 /// `MeshSession` applies the operations to it, `MeshPlayback` reads from it what a player has to do; it stands

@@ -1,3 +1,5 @@
+package import MeshWire
+
 /// What somebody wants of a session's playback: an intent, never a measured position.
 ///
 /// The log orders the operations; each is applied to the state that it finds. Those that speak of a place in

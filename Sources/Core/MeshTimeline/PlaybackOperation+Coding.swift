@@ -1,3 +1,5 @@
+package import MeshWire
+
 // The payload of the log's command 0x38 (`50-journal-and-playback.md` B3):
 //
 //   at i64 · basedOn position 24 · kind u8 · fields

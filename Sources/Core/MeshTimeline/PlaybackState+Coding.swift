@@ -1,3 +1,5 @@
+package import MeshWire
+
 // A session's playback in a snapshot: a flag, and unless nothing is on the fields in their order; tables behind
 // their counts. `optional` is a flag and the value.
 //
