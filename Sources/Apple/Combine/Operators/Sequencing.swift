@@ -28,15 +28,34 @@ extension Publisher {
 
     /// Publishes all that the publishers made of the values publish.
     ///
-    /// It finishes when this publisher and all of those have; `maxPublishers` is ignored, as all
-    /// demand is unlimited.
+    /// It finishes when this publisher and all of those have; while `maxPublishers` are running,
+    /// further values wait in order.
     public func flatMap<T, P: Publisher>(
         maxPublishers: Subscribers.Demand = .unlimited,
         _ transform: @escaping (Output) -> P
     ) -> Publishers.FlatMap<P, Self> where P.Output == T, P.Failure == Failure {
         .init(upstream: self) { upstream, outlet in
             Gathering.open(outlet) { gathering in
-                gathering.include(upstream) { gathering.include(transform($0), outlet.send(_:)) }
+                guard let limit = maxPublishers.max else {
+                    gathering.include(upstream) {
+                        gathering.include(transform($0), outlet.send(_:))
+                    }
+                    return
+                }
+                let limiter = ConcurrencyLimiter(limit: limit)
+                outlet.hold(limiter)
+                gathering.include(upstream) { value in
+                    let member = gathering.reserve()
+                    limiter.run {
+                        gathering.include(
+                            transform(value).handleEvents(receiveCompletion: {
+                                if case .finished = $0 { limiter.finishOne() }
+                            }),
+                            outlet.send(_:)
+                        )
+                        gathering.drop(member)
+                    }
+                }
             }
         }
     }

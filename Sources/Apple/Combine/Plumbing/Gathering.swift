@@ -24,8 +24,7 @@ final class Gathering<Output, Failure: Error> {
     @discardableResult
     func include<P: Publisher>(_ publisher: P, _ value: @escaping (P.Output) -> Void) -> Member
     where P.Failure == Failure {
-        let member = Member()
-        running.withLock { $0 += 1 }
+        let member = reserve()
         member.upstream = outlet.listen(
             to: publisher,
             completion: { [self] completion in
@@ -37,6 +36,12 @@ final class Gathering<Output, Failure: Error> {
             value: value
         )
         return member
+    }
+
+    /// Keeps the outlet from finishing until the result is dropped.
+    func reserve() -> Member {
+        running.withLock { $0 += 1 }
+        return Member()
     }
 
     /// Stops hearing `member`.
