@@ -39,8 +39,16 @@ public struct SimulationClock: Clock {
     ///
     /// - Throws: `CancellationError` if the task is cancelled or the simulation ends before.
     public func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
-        await core.sleep(until: .zero + deadline.elapsed)
+        await core.sleep(until: .zero + deadline.elapsed.roundedUpToTick)
         try Task.checkCancellation()
         guard now >= deadline else { throw CancellationError() }
+    }
+}
+
+extension Duration {
+    /// The duration rounded up to whole nanoseconds, so that a wait never ends early.
+    var roundedUpToTick: Duration {
+        let whole: Duration = .nanoseconds(wholeNanoseconds)
+        return whole < self ? whole + .nanoseconds(1) : whole
     }
 }

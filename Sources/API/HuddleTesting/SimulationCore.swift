@@ -192,14 +192,19 @@ final class SimulationCore: Sendable {
     private func endGoals() -> Bool {
         let now = now
         let due = state.withLock { state in
-            state.goals.filter { $0.isOpen && $0.check != nil && $0.nextCheck <= now }
+            state.goals.filter {
+                $0.isOpen && $0.check != nil && min($0.nextCheck, $0.deadline ?? now) <= now
+            }
         }
         let reached = due.filter { $0.check?() == true }.map(\.number)
         let ended = state.withLock { state -> [(CheckedContinuation<Bool, Never>, Bool)] in
+            let isInstantOver: Bool = state.network.schedule.next ?? .distantFuture > now
             for index in state.goals.indices where state.goals[index].isOpen {
                 if reached.contains(state.goals[index].number) {
                     state.goals[index].result = true
-                } else if state.isClosed || state.goals[index].deadline ?? now <= now {
+                } else if state.isClosed
+                    || isInstantOver && state.goals[index].deadline ?? now <= now
+                {
                     state.goals[index].result = false
                 } else if state.goals[index].nextCheck <= now {
                     state.goals[index].nextCheck = now + Self.checks
@@ -368,7 +373,7 @@ extension SimulationCore {
     func open(_ number: UInt64, within limit: Duration) {
         change { state in
             for index in state.goals.indices where state.goals[index].number == number {
-                state.goals[index].deadline = now + limit
+                state.goals[index].deadline = now + limit.roundedUpToTick
             }
         }
     }
