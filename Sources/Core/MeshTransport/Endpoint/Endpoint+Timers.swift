@@ -70,7 +70,12 @@ extension Endpoint {
         if let previous = peer.previous, retirement(of: previous) <= now {
             forget(previous, of: peer, now: now)
         }
-        if let current = peer.current, current.box.traffic.stopInstant <= now {
+        // After a simultaneous open, the peer may lack our current keys and still be heard under
+        // the previous ones. Dropping the current keys starts a new handshake.
+        if let current = peer.current,
+            current.box.traffic.stopInstant <= now
+                || peer.lastHeard - max(current.lastOpened, current.established) > .seconds(3)
+        {
             forget(current, of: peer, now: now)
         }
     }

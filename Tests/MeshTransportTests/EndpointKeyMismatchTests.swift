@@ -1,0 +1,26 @@
+import MeshWire
+import Testing
+
+@testable import MeshTransport
+
+@Suite("Endpoints that disagree about the current keys")
+struct EndpointKeyMismatchTests {
+    @Test("a sender renews keys that its peer lacks, although the peer is heard under older ones")
+    func renewal() throws {
+        let (network, a, b) = EndpointNetwork.pair()
+        network.run(for: .seconds(2))
+        a.endpoint.dial(.member(address: b.address, expected: b.nodeID), now: network.now)
+        network.run(for: .milliseconds(500))
+        let peer = try #require(b.endpoint.peer(a.nodeID))
+        let older = try #require(peer.previous)
+        b.endpoint.forget(peer.current, of: peer, now: network.now)
+        (peer.current, peer.previous) = (older, nil)
+        peer.connection.adopt(space: older.space, resumed: false, now: network.now)
+
+        let channel = try a.endpoint.openChannel(to: b.nodeID, name: [1], class: .normal)
+        _ = try a.endpoint.send([7], on: channel, to: b.nodeID, now: network.now)
+        network.run(for: .seconds(7))
+        #expect(b.messages == [[7]])
+        #expect(a.disconnected.isEmpty && b.disconnected.isEmpty)
+    }
+}
