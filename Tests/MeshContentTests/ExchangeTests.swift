@@ -25,6 +25,23 @@ import Testing
         #expect(swarm.nodes[0].exchange.holders(of: content.id) == [Swarm.id(1)])
     }
 
+    @Test("peers that hold only the same part are not holders for each other")
+    func samePart() {
+        let swarm = Swarm(3)
+        let content = Swarm.content(400 * Self.chunk)
+        swarm.give(0, content)
+        for node in 1...2 { swarm.fetch(node, content.id, sizes: [UInt64(400 * Self.chunk)]) }
+        #expect(
+            swarm.run { $0.nodes[1...].allSatisfy { $0.exchange.holding(content.id) == .part } }
+        )
+        swarm.kill(0)
+        _ = swarm.run(for: .seconds(20))
+        for node in swarm.nodes[1...] {
+            #expect(node.exchange.holding(content.id) == .part)
+            #expect(!node.exchange.hasHolder(of: content.id))
+        }
+    }
+
     @Test("who begins before anybody holds it gets it once somebody does") func early() {
         let swarm = Swarm(2)
         let content = Swarm.content(3 * Self.chunk)

@@ -144,9 +144,10 @@ package struct ContentExchange: Sendable {
         return (fetch.verified.count, chunks)
     }
 
-    /// Whether anybody who holds some of it is connected.
+    /// Whether a connected peer holds a part that is missing here.
     package func hasHolder(of content: ContentID) -> Bool {
-        peers.contains { ($0.holdings[content] ?? .none) != .none }
+        fetches[content]?.fetch.hasHolder
+            ?? peers.contains { ($0.holdings[content] ?? .none) != .none }
     }
 
     /// This node holds all of a content, whose tree is this.
@@ -231,6 +232,16 @@ package struct ContentExchange: Sendable {
         for start in stride(from: 0, to: items.count, by: ContentLimits.inventoryItems) {
             let end = min(start + ContentLimits.inventoryItems, items.count)
             send(.inventory(Array(items[start..<end])), to: peer)
+        }
+    }
+
+    /// Withdraws the announcements to peers that may no longer have the content.
+    package mutating func retract(unless isAllowed: (ContentID, NodeID) -> Bool) {
+        for (index, peer) in peers.enumerated() {
+            for content in peer.told.sorted() where !isAllowed(content, peer.nodeID) {
+                peers[index].told.remove(content)
+                send(.inventory([.init(content, .none)]), to: peer.nodeID)
+            }
         }
     }
 

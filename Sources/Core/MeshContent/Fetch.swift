@@ -97,8 +97,11 @@ package struct Fetch: Sendable {
         return ContentTree(shape: record.shape, record: recordBytes, pages: pages)
     }
 
-    /// Whether somebody could be asked, now or after a pause.
-    package var hasHolder: Bool { servers.contains { $0.holding != .none } }
+    /// Whether a peer may have something that is still missing here.
+    package var hasHolder: Bool {
+        servers.contains { $0.holding == .all || $0.holding == .part && $0.chunks == nil }
+            || servers.contains { !$0.asked.isEmpty || pool.contains(where: $0.has) }
+    }
 
     /// When something must be given up or asked again.
     package var deadline: Instant? {
