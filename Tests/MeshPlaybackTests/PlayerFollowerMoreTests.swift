@@ -1,7 +1,7 @@
 import MeshPlayback
-import MeshSimulator
 import MeshTimeline
 import MeshWire
+import PlaybackHarness
 import Testing
 
 @Suite("What else a player's follower does — 50 B5, B6") struct PlayerFollowerMoreTests {

@@ -1,7 +1,7 @@
 import MeshPlayback
-import MeshSimulator
 import MeshTimeline
 import MeshWire
+import PlaybackHarness
 import Testing
 
 @Suite("A player that follows a timeline — 50 B5, B6") struct PlayerFollowerTests {

@@ -1,7 +1,7 @@
 import MeshPlayback
-import MeshSimulator
 import MeshTimeline
 import MeshWire
+import PlaybackHarness
 
 /// Some players in virtual time, each kept in step with one timeline that the test writes.
 struct Stage {

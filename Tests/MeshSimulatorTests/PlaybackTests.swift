@@ -4,6 +4,7 @@ import MeshPlayback
 import MeshSimulator
 import MeshTimeline
 import MeshWire
+import PlaybackHarness
 import Testing
 
 @Suite("People who watch together, on whole engines — 50 B11") struct PlaybackTests {

@@ -1,4 +1,6 @@
+import MeshMessaging
 import MeshConsensus
+package import MeshSimulator
 import MeshEngine
 import MeshPlayback
 import MeshSession
@@ -22,7 +24,9 @@ package final class PlaybackRoom {
     /// Called after each step.
     package var watch: (() -> Void)?
     /// Bytes of attachments that arrived.
-    package private(set) var transferred = 0
+    package var transferred: Int {
+        world.nodes.reduce(0) { $0 + ($1.process?.engine.attachmentBytes ?? 0) }
+    }
     private let seed: UInt64
     private let session: SessionID
     private let traits: ModelPlayer.Traits
@@ -142,7 +146,7 @@ package final class PlaybackRoom {
         guard let peer = world.nodes[receiver].process?.engine.process.nodeID else { return }
         let part = [UInt8](repeating: 7, count: 64 << 10)
         for _ in 0..<byteCount / part.count {
-            perform(.engine(.sendContent(peer, part, isPart: true)), on: sender)
+            perform(.engine(.backgroundLoad(part, to: peer)), on: sender)
         }
     }
 
@@ -170,7 +174,6 @@ package final class PlaybackRoom {
             switch event {
             case .roomRecord(let record): self.record = self.record ?? record
             case .completed(let request, _), .joined(let request): answered.insert(request)
-            case .content(_, let bytes): transferred += bytes.count
             default: break
             }
         }

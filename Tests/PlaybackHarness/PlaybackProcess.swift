@@ -1,4 +1,6 @@
+import MeshMessaging
 import MeshConsensus
+package import MeshSimulator
 package import MeshEngine
 import MeshPlayback
 import MeshSession

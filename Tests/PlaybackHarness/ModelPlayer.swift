@@ -1,5 +1,5 @@
+import MeshTimeline
 package import MeshPlayback
-package import MeshTimeline
 package import MeshWire
 
 /// A player in virtual time that behaves as mpv was measured to (`50-journal-and-playback.md` B5, B7).
