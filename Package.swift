@@ -100,9 +100,11 @@ let package = Package(
         layer("Core/MeshSession", ["MeshConsensus", "MeshTimeline", "MeshWire"]),
         layer("Core/MeshContent", ["MeshWire"]),
         layer("Core/MeshPlayback", ["MeshTimeline", "MeshWire"]),
+        layer("Core/MeshMessaging", ["MeshTransport", "MeshSession", "MeshWire"]),
         layer(
             "Core/MeshEngine",
             [
+                "MeshMessaging", "MeshContent",
                 "MeshTransport", "MeshConsensus", "MeshSession", "MeshPlayback", "MeshCrypto",
                 "MeshTimeline", "MeshWire",
             ]
@@ -112,6 +114,7 @@ let package = Package(
         layer(
             "Lab/MeshSimulator",
             [
+                "MeshMessaging", "MeshContent",
                 "MeshEngine", "MeshFaults", "MeshTransport", "MeshConsensus", "MeshSession",
                 "MeshPlayback", "MeshCrypto", "MeshTimeline", "MeshWire",
             ]
@@ -123,6 +126,7 @@ let package = Package(
         layer(
             "API/Huddle",
             [
+                "MeshMessaging",
                 "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshTransport",
                 "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MeshCrypto",
                 "MeshTimeline", "MeshWire",
@@ -210,6 +214,15 @@ let package = Package(
             path: "Tests/TestSupport",
             swiftSettings: common
         ),
+        .target(
+            name: "PlaybackHarness",
+            dependencies: [
+                "MeshSimulator", "MeshEngine", "MeshMessaging", "MeshConsensus", "MeshSession",
+                "MeshPlayback", "MeshTimeline", "MeshWire",
+            ],
+            path: "Tests/PlaybackHarness",
+            swiftSettings: common
+        ),
         tests("MeshWireTests", ["MeshWire"]),
         tests("MeshCryptoTests", ["MeshCrypto", "MeshWire"]),
         tests("MeshTransportTests", ["MeshTransport", "MeshCrypto", "MeshFaults", "MeshWire"]),
@@ -224,7 +237,7 @@ let package = Package(
         tests(
             "MeshPlaybackTests",
             [
-                "MeshPlayback", "MeshSimulator", "MeshFaults", "MeshSession", "MeshTimeline",
+                "MeshPlayback", "PlaybackHarness", "MeshFaults", "MeshSession", "MeshTimeline",
                 "MeshWire",
             ]
         ),
@@ -232,7 +245,8 @@ let package = Package(
             "MeshEngineTests",
             [
                 "MeshEngine", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
-                "MeshPlayback", "MeshCrypto", "MeshFaults", "MeshTimeline", "MeshWire",
+                "MeshPlayback", "MeshCrypto", "MeshFaults", "MeshMessaging", "MeshTimeline",
+                "MeshWire",
             ]
         ),
         tests("MeshFaultsTests", ["MeshFaults", "MeshWire"]),
@@ -240,8 +254,10 @@ let package = Package(
         tests(
             "MeshSimulatorTests",
             [
+                "PlaybackHarness",
                 "MeshSimulator", "MeshEngine", "MeshFaults", "MeshTransport", "MeshConsensus",
-                "MeshSession", "MeshPlayback", "MeshCrypto", "MeshTimeline", "MeshWire",
+                "MeshSession", "MeshPlayback", "MeshCrypto", "MeshMessaging", "MeshTimeline",
+                "MeshWire",
             ]
         ),
         tests("ScenarioTests", ["MeshSimulator"], files: ["Scenarios"]),
@@ -251,7 +267,8 @@ let package = Package(
             "HuddleTests",
             [
                 "Huddle", "MeshEngine", "MeshNet", "MeshStore", "MeshTransport", "MeshSession",
-                "MeshConsensus", "MeshContent", "MeshCrypto", "MeshFaults", "MeshWire",
+                "MeshConsensus", "MeshContent", "MeshCrypto", "MeshFaults", "MeshMessaging",
+                "MeshWire",
             ]
         ),
         tests(
@@ -289,7 +306,7 @@ let package = Package(
             "HuddleTestingTests",
             [
                 "HuddleTesting", "GroupActivities", "Huddle", "MeshEngine", "MeshFaults",
-                "MeshSession", "MeshWire",
+                "MeshMessaging", "MeshSession", "MeshTransport", "MeshWire",
             ]
         ),
         tests(
@@ -339,14 +356,15 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
 }
 
 // HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where
-// tests and simulations spend their time.
+// tests and simulations spend their time. The messaging invariants stay asserted.
 if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
     let optimized: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
         "MeshSession", "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MeshNet",
-        "MessageCoding", "MeshTimeline",
+        "MessageCoding", "MeshTimeline", "MeshMessaging", "MeshContent", "PlaybackHarness",
     ]
     add(.unsafeFlags(["-Onone"])) { !optimized.contains($0.name) }
+    add(.unsafeFlags(["-assert-config", "Debug"])) { $0.name == "MeshMessaging" }
 }
 
 // SwiftPM links all tests into one executable, so `swift test --filter` builds the whole package.

@@ -1,3 +1,4 @@
+import MeshTimeline
 import AVFoundation
 import GroupActivities
 import Huddle

@@ -8,7 +8,10 @@ struct ChatTests {
         try home.shell("timeout 60 sh -c \"\(loop)\" || ! huddle status >&2")
     }
 
-    @Test("fails when one of several members misses the line", arguments: [true, false])
+    @Test(
+        "fails for a member that is away, but not for a program without a chat",
+        arguments: [true, false]
+    )
     func missedLine(isGuestAway: Bool) async throws {
         let (ada, ben): (Home, Home) = (try Home(), try Home())
         defer { for home in [ada, ben] { home.remove() } }
@@ -28,10 +31,11 @@ struct ChatTests {
         let single: Program.Outcome = try ada.run("chat", "second", "--json")
         let piped: Program.Outcome = try ada.run("chat", input: "third\n")
         await guest.stop()
-        #expect(single.output == #"{"delivered":["ben"],"missed":["guest"]}"# + "\n")
+        let missed: String = isGuestAway ? #""guest""# : ""
+        #expect(single.output == #"{"delivered":["ben"],"missed":[\#(missed)]}"# + "\n")
         for outcome in [single, piped] {
-            #expect(outcome.code == 4)
-            #expect(outcome.errors.contains("did not reach guest"))
+            #expect(outcome.code == (isGuestAway ? 4 : 0))
+            #expect(outcome.errors.contains("did not reach guest") == isGuestAway)
         }
     }
 }

@@ -1,3 +1,4 @@
+import MeshTimeline
 import Foundation
 import Huddle
 import MeshPlayback

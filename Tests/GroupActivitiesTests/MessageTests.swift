@@ -99,14 +99,16 @@ struct MessageTests {
             let areAll = late == (1...number).map { "note \($0) back from \(ids[1])" }
             #expect(areAll, "\(late.count) of \(number), \(late.suffix(3))")
             // It was in the set all the time, under its name.
-            let after = [ada, bob].map { $0.lines.count { $0.hasPrefix("participants ") } }
-            #expect(after == before)
+            for (peer, count) in zip([ada, bob], before) {
+                let sets = peer.lines.filter { $0.hasPrefix("participants ") }.dropFirst(count)
+                #expect(sets.allSatisfy { $0.hasPrefix("participants 3 ") })
+            }
             #expect(try await cyd.hears("participants 3 ").contains(ids[2]))
             #expect(!cyd.lines.contains { $0.hasPrefix("state invalidated") })
         }
     }
 
-    @Test("G17: who asks late gets the newest 256 that came before")
+    @Test("G17: a reader that starts a little late gets all earlier messages")
     func lateSubscriber() async throws {
         try await withParty(["ada", "bob"]) { party in
             let (ada, bob) = (party.peers[0], party.peers[1])
@@ -125,7 +127,7 @@ struct MessageTests {
             let numbers = bob.lines.filter { $0.hasPrefix("note ") }.map {
                 Int($0.split(separator: " ")[1])
             }
-            #expect(numbers == Array(45...301))
+            #expect(numbers == Array(1...301))
         }
     }
 

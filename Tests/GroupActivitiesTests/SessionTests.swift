@@ -69,6 +69,7 @@ extension SessionTests {
             )
             peers[0].tell("fastdata 262144")
             try await peers[0].expect("sent 262144")
+            try await peers[1].expect("data 262144")
             peers[0].tell("note 5 still")
             try await peers[1].expect("note 5 still")
         }

@@ -1,3 +1,4 @@
+import MeshTimeline
 import HuddleMedia
 import MeshWire
 import Testing

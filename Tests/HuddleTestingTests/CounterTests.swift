@@ -20,7 +20,7 @@ struct CounterTests {
         return numbers
     }
 
-    @Test("a late reader gets the newest 256; the 44 before them are counted as unclaimed")
+    @Test("a reader 10 s late gets the newest 256; the 44 before them are counted as unclaimed")
     func unclaimed() async throws {
         let party = try await Party(seed: 61, ["A", "B"])
         try await party.gather()
@@ -31,7 +31,7 @@ struct CounterTests {
         try await party.participants[0].run {
             for number in 1...300 { try await sender.send(Late(number: number)) }
         }
-        try await party.simulation.settle(within: .seconds(2))
+        await party.simulation.advance(by: .seconds(12))
         #expect(receiver.statistics.unclaimed == 44)
         let numbers = try await party.participants[1].run {
             await take(256, receiver.messages(of: Late.self))

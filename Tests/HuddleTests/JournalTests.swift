@@ -1,5 +1,6 @@
 import Foundation
 import MeshContent
+import MeshEngine
 import MeshSession
 import MeshWire
 import Testing
@@ -9,7 +10,7 @@ import Testing
 extension Node {
     /// Whether no byte of any attachment is here.
     fileprivate var keepsNothing: Bool {
-        contents.exchange.known.isEmpty && contents.files.isEmpty
+        engine.attachments.known.isEmpty && contents.files.isEmpty
     }
 }
 
@@ -282,6 +283,6 @@ struct JournalTests {
 
 extension Node {
     fileprivate func holds(_ content: ContentID) -> Bool {
-        contents.exchange.holding(content) == .all
+        engine.attachments.holding(content) == .all
     }
 }

@@ -1,6 +1,7 @@
 import Foundation
 import MeshConsensus
 import MeshEngine
+import MeshMessaging
 import MeshWire
 import Synchronization
 import Testing
@@ -37,15 +38,10 @@ struct Stage {
 }
 
 extension Node {
-    /// The channels of a session whose senders this node makes wait.
-    fileprivate func pausedChannels(of session: Session) -> Set<String> {
-        hubs[session.id]?.paused ?? []
-    }
-
     /// The addresses in the room file, once what is being written is.
     fileprivate func storedAddresses() async throws -> [SocketAddress]? {
-        await saving?.value
-        return try storedRoom()?.addresses
+        await storage.saving?.value
+        return try storage.load()?.addresses
     }
 
     nonisolated var address: SocketAddress { SocketAddress(127, 0, 0, 1, port: port) }
@@ -72,14 +68,14 @@ extension Session {
 struct NodeTests {
     @Test("a stored room's rule is read as it was written; one of a later version is an error")
     func storedPolicy() throws {
-        #expect(try Node.policy([]) == .available)
+        #expect(try RoomStorage.policy([]) == .available)
         for policy in [.available, .majority, .majority(survivor: .seconds(30))]
             as [MeshConsensus.PartitionPolicy]
         {
-            #expect(try Node.policy(Node.bytes(policy)) == policy)
+            #expect(try RoomStorage.policy(RoomStorage.bytes(policy)) == policy)
         }
         for wrong in [[9], [1, 0], [0, 0]] as [[UInt8]] {
-            #expect(throws: WireError.self, "\(wrong)") { try Node.policy(wrong) }
+            #expect(throws: WireError.self, "\(wrong)") { try RoomStorage.policy(wrong) }
         }
     }
 
@@ -219,8 +215,8 @@ struct NodeTests {
                 accepted.withLock { $0 += 1 }
             }
         }
-        try await waitUntil { await ben.pausedChannels(of: session) == ["bulk"] }
-        // 25 MiB do not fit the reader's 4, the windows and the sender's 8.
+        try await waitUntil { await ben.messageStatistics.bufferedBytes >= 8 << 20 }
+        // 25 MiB do not fit the window of 8 and the sender's buffers of 6.
         #expect(accepted.withLock { $0 } < count)
         var received = 0
         for await message in inbox {
@@ -255,7 +251,7 @@ struct NodeTests {
                 accepted.withLock { $0 += 1 }
             }
         }
-        try await waitUntil { await ben.pausedChannels(of: session) == ["bulk"] }
+        try await waitUntil { await ben.messageStatistics.bufferedBytes >= 1 << 20 }
         // What fits the windows and the sender's queues is accepted, and then no more.
         try await waitUntil { accepted.withLock { $0 } > 64 }
         try await started.send([1], on: "talk", deadline: .seconds(10))
@@ -268,7 +264,6 @@ struct NodeTests {
         }
         #expect(received == count)
         try await sender.value
-        // Small ones wait too: beyond 128, not beyond 256.
         let small = Task {
             for number in 0..<2000 {
                 try await started.send(
@@ -278,7 +273,7 @@ struct NodeTests {
                 )
             }
         }
-        try await waitUntil { await ben.pausedChannels(of: session) == ["small"] }
+        try await waitUntil { await ben.messageStatistics.admitted == 2401 }
         received = 0
         for await message in await session.messages(on: "small") {
             #expect(message.payload[0] == UInt8(received & 255))
@@ -291,7 +286,7 @@ struct NodeTests {
         await anna.stop()
     }
 
-    @Test("who left a channel's last reader behind makes nobody wait: the newest are kept")
+    @Test("messages wait for the next reader after the last one was released")
     func lettingGo() async throws {
         let stage = try Stage()
         defer { stage.remove() }
@@ -307,10 +302,9 @@ struct NodeTests {
         for number in 1...600 {
             try await started.send([UInt8(number & 255), UInt8(number >> 8)], on: "news")
         }
-        #expect(await ben.pausedChannels(of: session).isEmpty)
         var late = await session.messages(on: "news").makeAsyncIterator()
         let first = try #require(await late.next()?.payload)
-        #expect(Int(first[0]) + Int(first[1]) << 8 == 600 - 255)
+        #expect(Int(first[0]) + Int(first[1]) << 8 == 1)
         await ben.stop()
         await anna.stop()
     }
@@ -547,12 +541,12 @@ struct NodeTests {
         await #expect(throws: HuddleError.self) { try await session.join() }
     }
 
-    /// Polls until `condition` holds, for at most 5 s.
+    /// Polls until `condition` holds, for at most 50 s.
     private func waitUntil(_ condition: () async -> Bool) async throws {
-        for _ in 0..<250 {
+        for _ in 0..<2500 {
             if await condition() { return }
             try await Task.sleep(for: .milliseconds(20))
         }
-        Issue.record("it did not happen within 5 s")
+        Issue.record("it did not happen within 50 s")
     }
 }

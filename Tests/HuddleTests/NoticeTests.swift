@@ -3,6 +3,7 @@ import MeshWire
 import Testing
 
 @testable import Huddle
+@testable import MeshMessaging
 
 @Suite("Notices — 40-groupactivities §8", .serialized, .timeLimit(.minutes(1))) struct NoticeTests {
     private static let session = SessionID((0..<16).map { UInt8($0) }) ?? .zero
@@ -81,7 +82,7 @@ import Testing
         func node(_ number: UInt8) -> NodeID {
             NodeID(Array(repeating: number, count: 32)) ?? .zero
         }
-        var gate = NoticeGate()
+        var gate = NoticeLimiter()
         let start = Instant(nanoseconds: 1_000_000_000)
         var shown = 0
         func admits(_ number: UInt8, _ milliseconds: Int) -> Bool {
@@ -117,7 +118,7 @@ import Testing
         await #expect(throws: MessengerError.tooLarge(size: 1025, limit: 1024)) {
             try await session.notify(String(repeating: "a", count: 1025))
         }
-        try await anna.post(.invitation(7, activity: "a.b"), "Film")
+        try await anna.notices.post(.invitation(7, activity: "a.b"), "Film", on: anna)
         var words: [String] = []
         for await notice in all {
             words.append("\(notice.who) \(notice.text)")
@@ -138,11 +139,18 @@ import Testing
         // Ben is shown no more than five a second, and counts the others.
         let flood = await room.notices()
         let begin = ContinuousClock.now
-        for number in 0..<20 { try await anna.post(.invitation(7, activity: "a.b"), "\(number)") }
-        // The last on the channel is no notice; once it is there, all are.
-        try await anna.standingSession("room").send([9], on: NoticeBody.channel)
+        for number in 0..<20 {
+            try await anna.notices.post(.invitation(7, activity: "a.b"), "\(number)", on: anna)
+        }
+        // Once the last one is delivered, all are.
+        let last = OutboundMessage(
+            session: hall.shared.id,
+            channel: Channel(kind: .notice),
+            payloads: [NoticeBody(subject: .invitation(7, activity: "a.b"), text: "20").bytes]
+        )
+        try await anna.send(last, until: .finished)
         let seconds = Int((ContinuousClock.now - begin) / .seconds(1))
-        let dropped = await ben.droppedNotices
+        let dropped = Int(await ben.messageStatistics.refused)
         let shown = 21 - dropped
         #expect(shown <= 5 * (seconds + 1) && shown > 0)
         var numbers: [Int] = []

@@ -1,44 +1,42 @@
-import MeshEngine
+import MeshMessaging
+import MeshNet
 import MeshTransport
 import MeshWire
 import Testing
 
 @testable import Huddle
 
-@Suite("Messages that nobody waits for — 20-transport §7")
+@Suite("Sends that nobody waits for")
 struct OutboxTests {
     private let session = SessionID(words: (1, 2))
+    private let queue: SendQueue
+
+    init() throws {
+        queue = SendQueue(loop: try EventLoop())
+        queue.setOpen(session, true)
+    }
 
     private func message(_ byte: UInt8, on channel: String = "x", bytes: Int = 1) -> OutboundMessage
     {
         OutboundMessage(
             session: session,
-            channel: channel,
-            payload: [UInt8](repeating: byte, count: bytes)
+            channel: Channel(channel),
+            payloads: [[UInt8](repeating: byte, count: bytes)]
         )
     }
 
-    @Test("closed it takes nothing; the first message that waits asks for the node")
-    func opens() {
-        let outbox = Outbox()
-        #expect(outbox.post(message(1)) == (false, false))
-        outbox.open(session)
-        #expect(outbox.post(message(1)) == (true, true))
-        #expect(outbox.post(message(2)) == (true, false))
-        #expect(outbox.take().count == 1)
-        #expect(outbox.post(message(3)) == (true, true))
-        outbox.close()
-        #expect(outbox.post(message(4)) == (false, false))
-        // What was taken before is not lost.
-        #expect(outbox.take().map(\.payloads) == [[[3]]])
+    @Test("a closed queue takes nothing, and keeps what it has")
+    func closes() {
+        #expect(queue.postInAdvance(message(3)))
+        queue.setOpen(session, false)
+        #expect(!queue.postInAdvance(message(4)))
+        #expect(queue.take().map(\.message.payloads) == [[[3]]])
     }
 
     @Test("what is alike becomes one request, in order; nothing else does")
     func runs() {
-        let outbox = Outbox()
-        outbox.open(session)
         var fast = message(6)
-        fast.lane = .fast
+        fast.channel.lane = .fast
         var keyed = fast
         keyed.key = 1
         var urgent = message(8)
@@ -47,26 +45,24 @@ struct OutboxTests {
             message(1), message(2), message(3, on: "y"), message(4), message(5), fast, fast, keyed,
             keyed, urgent,
         ] {
-            #expect(outbox.post(message).isPosted)
+            #expect(queue.postInAdvance(message))
         }
-        let taken = outbox.take().map(\.payloads)
+        let taken = queue.take().map(\.message.payloads)
         #expect(taken == [[[1], [2]], [[3]], [[4], [5]], [[6], [6]], [[6]], [[6]], [[8]]])
-        #expect(outbox.take().isEmpty)
+        #expect(queue.take().isEmpty)
     }
 
     @Test("it is full at 2 MiB, with 1 KiB for each message, until the lanes have taken some")
     func bounds() {
-        let outbox = Outbox()
-        outbox.open(session)
-        for _ in 0..<8 { #expect(outbox.post(message(1, bytes: 255 << 10)).isPosted) }
-        #expect(!outbox.post(message(1, bytes: 0)).isPosted)
+        for _ in 0..<8 { #expect(queue.postInAdvance(message(1, bytes: 255 << 10))) }
+        #expect(!queue.postInAdvance(message(1, bytes: 0)))
         // Taken is not accepted.
-        #expect(outbox.take().map(\.payloads.count) == [8])
-        #expect(!outbox.post(message(1)).isPosted)
-        outbox.accepted(cost: 2048)
-        #expect(outbox.post(message(1, bytes: 0)).isPosted)
-        #expect(!outbox.post(message(1)).isPosted)
-        #expect(outbox.post(message(1, bytes: 0)).isPosted)
+        #expect(queue.take().map(\.message.payloads.count) == [8])
+        #expect(!queue.postInAdvance(message(1)))
+        queue.refund(2048)
+        #expect(queue.postInAdvance(message(1, bytes: 0)))
+        #expect(!queue.postInAdvance(message(1)))
+        #expect(queue.postInAdvance(message(1, bytes: 0)))
     }
 
     @Test(
@@ -74,14 +70,12 @@ struct OutboxTests {
         arguments: [(1, 0, 256), (0, 0, 1021), (0, 600, 226)]
     )
     func fast(key: UInt64, bytes: Int, count: Int) {
-        let outbox = Outbox()
-        outbox.open(session)
         var message = message(1, bytes: bytes)
-        (message.lane, message.key) = (.fast, key)
+        (message.channel.lane, message.key) = (.fast, key)
         // What is accepted gives back all that it took.
         for _ in 0..<2 {
-            #expect((0..<2000).count { _ in outbox.post(message).isPosted } == count)
-            for taken in outbox.take() { outbox.accepted(cost: taken.postingCost) }
+            #expect((0..<2000).count { _ in queue.postInAdvance(message) } == count)
+            for taken in queue.take() { queue.refund(taken.advance) }
         }
     }
 }

@@ -1,5 +1,6 @@
 import MeshCrypto
 import MeshEngine
+import MeshMessaging
 import MeshFaults
 import MeshSession
 import MeshWire
@@ -14,6 +15,7 @@ final class EngineWorld {
         let address: SocketAddress
         var deadline: Instant?
         var events: [Event] = []
+        let readers = ChannelReaders()
 
         init(engine: consuming Engine, address: SocketAddress) {
             self.engine = engine
@@ -91,6 +93,9 @@ final class EngineWorld {
                 guard passes(index, to) else { return }
                 network.send(bytes, from: index, to: to) { (index, to, $0) }
             }
+        }
+        for report in node.readers.consume(outlets.events, now: now) {
+            command(index, .messaging(.report(report)))
         }
     }
 

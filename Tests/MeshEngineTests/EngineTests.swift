@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshMessaging
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -90,24 +91,12 @@ struct EngineTests {
                 channel: "talk",
                 payload: [UInt8(number)]
             )
-            message.acknowledgeAtOnce = true
-            world.command(1, .send(RequestID(1000 + number), message))
+            message.flags = .awaited
+            world.send(message, as: RequestID(1000 + number), from: 1)
         }
-        let outcomes = {
-            world.count(1) {
-                if case .sendOutcome(let request, _) = $0 { request >= 1000 } else { false }
-            }
-        }
-        #expect(world.run { outcomes() == 50 })
-        for receiver in [0, 2] {
-            let payloads = world.nodes[receiver].events.compactMap { event in
-                if case .message(let message) = event { message.payload } else { nil }
-            }
-            #expect(payloads == (0..<50).map { [UInt8($0)] })
-        }
-        let report = world.first(1) { event in
-            if case .sendOutcome(1000, let report) = event { report } else { nil }
-        }
+        #expect(world.run { world.reports(1).count == 50 })
+        for receiver in [0, 2] { #expect(world.payloads(receiver) == (0..<50).map { [UInt8($0)] }) }
+        let report = world.report(1000, on: 1)
         #expect(report?.delivered.count == 2)
         #expect(report?.failures.isEmpty == true)
     }
@@ -119,20 +108,11 @@ struct EngineTests {
         var message = OutboundMessage(session: session, channel: "talk", payload: [])
         message.payloads = (0..<3000).map { [UInt8](repeating: UInt8($0 & 255), count: $0 % 70) }
         message.payloads[1000] = [UInt8](repeating: 1, count: 5000)
-        world.command(1, .send(1000, message))
-        let report = {
-            world.first(1) { event in
-                if case .sendOutcome(1000, let report) = event { report } else { nil }
-            }
-        }
+        world.send(message, as: 1000, from: 1)
+        let report = { world.report(1000, on: 1) }
         #expect(world.run { report() != nil })
         #expect(report()?.delivered.count == 2)
-        for receiver in [0, 2] {
-            let payloads = world.nodes[receiver].events.flatMap { event in
-                if case .message(let message) = event { message.payloads } else { [[UInt8]]() }
-            }
-            #expect(payloads == message.payloads)
-        }
+        for receiver in [0, 2] { #expect(world.payloads(receiver) == message.payloads) }
     }
 
     @Test("a message to an unknown session, or too large, is refused whole with the reason")
@@ -145,18 +125,14 @@ struct EngineTests {
             channel: "talk",
             payload: [1]
         )
-        world.command(0, .send(7, stranger))
+        world.send(stranger, as: 7, from: 0)
         let large = OutboundMessage(
             session: session,
             channel: "talk",
             payload: [UInt8](repeating: 0, count: Limits.messageBytes + 1)
         )
-        world.command(0, .send(8, large))
-        let refusal = { (request: RequestID) in
-            world.first(0) { event in
-                if case .sendOutcome(request, let report) = event { report.refusal } else { nil }
-            }
-        }
+        world.send(large, as: 8, from: 0)
+        let refusal = { (request: RequestID) in world.report(request)?.refusal }
         #expect(refusal(7) == .notActive)
         guard case .tooLarge(let size, let limit)? = refusal(8) else {
             Issue.record("a message above the limit was not refused")
@@ -170,57 +146,33 @@ struct EngineTests {
     func backPressure() throws {
         let world = try room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
-        world.command(1, .pauseReading(session, channel: "bulk", isPaused: true))
+        world.pause("bulk", on: 1, true)
         let payload = [UInt8](repeating: 7, count: 64 << 10)
         for number in 0..<64 {
             let message = OutboundMessage(session: session, channel: "bulk", payload: payload)
-            world.command(0, .send(RequestID(2000 + number), message))
+            world.send(message, as: RequestID(2000 + number), from: 0)
         }
-        let received = {
-            world.count(1) { if case .message = $0 { true } else { false } }
-        }
+        let received = { world.payloads(1).count }
         world.run(.seconds(5))
         let withinWindow = received()
         #expect(withinWindow < 32, "4 MiB do not fit the window of a held channel")
-        world.command(1, .pauseReading(session, channel: "bulk", isPaused: false))
+        world.pause("bulk", on: 1, false)
         #expect(world.run { received() == 64 })
     }
 
-    @Test("contents come in order behind all else, and who sends them hears what the pair took")
+    @Test("a message overtakes attachment data, all of which arrives")
     func contents() throws {
         let world = try room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
         let target = world.nodes[1].engine.process.nodeID
-        // More than the pair's queue of 4 MiB holds.
-        let count = 128
-        for number in 0..<count {
-            let part = [UInt8](repeating: UInt8(number), count: 64 << 10)
-            world.command(0, .sendContent(target, part, isPart: true))
-        }
-        let taken = {
-            world.nodes[0].events.reduce(0) { sum, event in
-                if case .contentTaken(_, let count) = event { sum + count } else { sum }
-            }
-        }
-        #expect(taken() < count, "the rest waits")
-        let message = OutboundMessage(session: session, channel: "talk", payload: [1])
-        world.command(0, .send(3000, message))
-        #expect(
-            world.run {
-                world.nodes[1].events.contains { event in
-                    if case .message = event { true } else { false }
-                }
-            }
-        )
-        let parts = {
-            world.nodes[1].events.compactMap { event -> UInt8? in
-                if case .content(_, let bytes) = event { bytes.first } else { nil }
-            }
-        }
-        #expect(parts().count < count / 2, "a message overtakes them: \(parts().count)")
-        #expect(world.run { parts().count == count })
-        #expect(parts() == (0..<count).map { UInt8($0) })
-        #expect(taken() == count)
+        // More than the connection's queue of 4 MiB holds.
+        let (part, total) = ([UInt8](repeating: 7, count: 64 << 10), 8 << 20)
+        for _ in 0..<total / part.count { world.command(0, .backgroundLoad(part, to: target)) }
+        world.send(OutboundMessage(session: session, channel: "talk", payload: [1]), as: 3000)
+        #expect(world.run { world.payloads(1) == [[1]] })
+        let received = { world.nodes[1].engine.attachments.receivedBytes }
+        #expect(received() < total / 2)
+        #expect(world.run { received() == total })
     }
 
     @Test("values: compare-and-set succeeds once, and the loser learns the version that stands")

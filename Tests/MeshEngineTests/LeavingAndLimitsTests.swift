@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshMessaging
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -17,7 +18,7 @@ struct LeavingAndLimitsTests {
         by world: EngineWorld
     ) {
         let message = OutboundMessage(session: session, channel: channel, payload: payload)
-        world.command(0, .send(request, message))
+        world.send(message, as: request)
     }
 
     @Test("a leave that another one displaces is answered too")
@@ -122,7 +123,7 @@ struct LeavingAndLimitsTests {
     func ownBacklog() throws {
         let world = try EngineWorld.room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
-        world.command(1, .pauseReading(session, channel: "bulk", isPaused: true))
+        world.pause("bulk", on: 1, true)
         // 5 MiB: more than the pair takes of one channel, so that some of it waits here.
         let payload = [UInt8](repeating: 7, count: 64 << 10)
         for number in 0..<80 {
@@ -130,17 +131,10 @@ struct LeavingAndLimitsTests {
         }
         world.run(.seconds(2))
         send("talk", in: session, as: 5000, by: world)
-        #expect(
-            world.run(for: .seconds(1)) {
-                world.first(0) { event -> Bool? in
-                    guard case .sendOutcome(5000, let report) = event else { return nil }
-                    return report.failures.isEmpty
-                } == true
-            }
-        )
-        let bulk = { world.count(1) { if case .message = $0 { true } else { false } } - 1 }
+        #expect(world.run(for: .seconds(1)) { world.report(5000)?.failures == [] })
+        let bulk = { world.payloads(1).count - 1 }
         #expect(bulk() < 80)
-        world.command(1, .pauseReading(session, channel: "bulk", isPaused: false))
+        world.pause("bulk", on: 1, false)
         #expect(world.run { bulk() == 80 })
     }
 
@@ -148,15 +142,11 @@ struct LeavingAndLimitsTests {
     func outOfChannels() throws {
         let world = try EngineWorld.room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
-        let limit = Limits.channels - 2
+        let limit = Limits.channels - 3
         for number in 0..<limit + 5 {
             send("c\(number)", in: session, as: RequestID(2000 + number), by: world)
         }
-        let reports = {
-            world.nodes[0].events.compactMap { event -> SendReport? in
-                if case .sendOutcome(_, let report) = event { report } else { nil }
-            }
-        }
+        let reports = { world.reports() }
         #expect(world.run { reports().count == limit + 5 })
         let reasons = reports().flatMap(\.failures).map(\.reason)
         #expect(reasons == Array(repeating: .tooManyChannels(limit: limit), count: 5))
@@ -179,7 +169,7 @@ struct LeavingAndLimitsTests {
     func endedWhilePaused() throws {
         let world = try EngineWorld.room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
-        world.command(1, .pauseReading(session, channel: "bulk", isPaused: true))
+        world.pause("bulk", on: 1, true)
         let payload = [UInt8](repeating: 7, count: 64 << 10)
         for number in 0..<32 {
             send("bulk", payload, in: session, as: RequestID(2000 + number), by: world)
@@ -189,20 +179,10 @@ struct LeavingAndLimitsTests {
             0,
             .submit(90, .endSession(isExpiry: false), session: session, level: .majority)
         )
-        let ended = {
-            world.count(0) { if case .sendOutcome = $0 { true } else { false } }
-        }
-        #expect(world.run(for: .seconds(1)) { ended() == 32 })
+        #expect(world.run(for: .seconds(1)) { world.reports().count == 32 })
         // What was called back keeps nobody waiting who comes after.
         let next = try world.startSession(on: 0, joining: [0, 1], seed: 5)
         send("bulk", in: next, as: 5000, by: world)
-        #expect(
-            world.run(for: .seconds(1)) {
-                world.first(0) { event -> Bool? in
-                    guard case .sendOutcome(5000, let report) = event else { return nil }
-                    return report.failures.isEmpty
-                } == true
-            }
-        )
+        #expect(world.run(for: .seconds(1)) { world.report(5000)?.failures == [] })
     }
 }

@@ -1,4 +1,5 @@
 import MeshEngine
+import MeshMessaging
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -14,7 +15,7 @@ struct QuietTests {
 
     private func send(
         _ number: Int,
-        to recipients: MeshEngine.Recipients = .all,
+        to recipients: Recipients = .all,
         in session: SessionID,
         by world: EngineWorld
     ) {
@@ -24,7 +25,7 @@ struct QuietTests {
             payload: [UInt8](repeating: UInt8(number), count: 64 << 10)
         )
         message.recipients = recipients
-        world.command(0, .send(RequestID(5000 + number), message))
+        world.send(message, as: RequestID(5000 + number))
     }
 
     private func isAccepted(_ number: Int, by world: EngineWorld) -> Bool {
@@ -36,12 +37,7 @@ struct QuietTests {
     }
 
     private func report(_ number: Int, by world: EngineWorld) -> SendReport? {
-        world.first(0) { event in
-            guard case .sendOutcome(RequestID(5000 + number), let report) = event else {
-                return nil
-            }
-            return report
-        }
+        world.report(RequestID(5000 + number))
     }
 
     @Test("one that stands still holds up nobody for long, and has all in order when back")
@@ -61,9 +57,7 @@ struct QuietTests {
         world.passes = { _, _ in true }
         #expect(world.run { report(79, by: world) != nil })
         #expect((0..<80).allSatisfy { report($0, by: world)?.failures.isEmpty == true })
-        let numbers = world.nodes[2].events.compactMap { event -> UInt8? in
-            if case .message(let message) = event { message.payload.first } else { nil }
-        }
+        let numbers = world.payloads(2).map { $0[0] }
         #expect(numbers == (0..<80).map { UInt8($0) })
         // It answers again, and is waited for again.
         send(100, in: session, by: world)
@@ -101,10 +95,10 @@ struct QuietTests {
 
 extension Event {
     fileprivate func isAcceptance(of request: RequestID) -> Bool {
-        if case .accepted(request) = self { true } else { false }
+        if case .messaging(.accepted(request)) = self { true } else { false }
     }
 
     fileprivate func isPartialSettlement(of request: RequestID) -> Bool {
-        if case .settledInPart(request) = self { true } else { false }
+        if case .messaging(.continued(request)) = self { true } else { false }
     }
 }

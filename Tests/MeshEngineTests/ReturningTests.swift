@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshMessaging
 import MeshSession
 import MeshWire
 import Testing

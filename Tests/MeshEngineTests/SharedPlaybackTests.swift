@@ -1,5 +1,6 @@
 import MeshConsensus
 import MeshEngine
+import MeshMessaging
 import MeshPlayback
 import MeshSession
 import MeshTimeline

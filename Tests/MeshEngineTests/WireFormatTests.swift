@@ -3,6 +3,7 @@ import Foundation
 import MeshContent
 import MeshCrypto
 import MeshEngine
+import MeshMessaging
 import MeshPlayback
 import MeshSession
 import MeshTimeline
@@ -173,17 +174,6 @@ struct WireFormatTests {
                     .seek(itemTime: 90_000_000_000, firstFrame: 40_000_000, isImmediate: false)
                 )
             ).payload
-        vectors["envelope"] =
-            Envelope(
-                source: Envelope.Name(number: 2, check: 0x0403_0201),
-                target: Envelope.Name(number: 300, check: 8)
-            ).encoded + Array("hi".utf8)
-        vectors["envelope.mark"] =
-            Envelope(
-                source: Envelope.Name(number: 2, check: 0x0403_0201),
-                target: Envelope.Name(number: 300, check: 8),
-                mark: StateMark(position: position, stream: 70)
-            ).encoded
         vectors["room.append"] =
             RoomCommand.append(
                 LogDraft(
@@ -195,19 +185,7 @@ struct WireFormatTests {
                     payload: Array("e4".utf8)
                 )
             ).payload
-        vectors["envelope.receipt"] =
-            Envelope(
-                source: Envelope.Name(number: 2, check: 0x0403_0201),
-                target: Envelope.Name(number: 300, check: 8),
-                receipt: 70_000
-            ).encoded + Array("hi".utf8)
-        let row = MessageBody.gather([Array("hi".utf8), [], Array("you".utf8)], upTo: 100)
-        var envelope = Envelope(
-            source: Envelope.Name(number: 2, check: 0x0403_0201),
-            target: Envelope.Name(number: 300, check: 8)
-        )
-        envelope.isRow = true
-        vectors["envelope.row"] = envelope.encoded + row[0].bytes
+        vectors.merge(MessagingSamples.vectors) { $1 }
         for (name, bytes) in packetVectors() { vectors["packet.\(name)"] = bytes }
         return vectors
     }()

@@ -253,27 +253,6 @@ struct ConnectionReliableTests {
         #expect(pair.received(.right).count == 15)
     }
 
-    @Test("a receiver that takes nothing makes the sender wait, and the others go on")
-    func hold() throws {
-        var pair = ConnectionPair()
-        let slow = try pair.left.openChannel(name: [1], class: .normal)
-        let quick = try pair.left.openChannel(name: [2], class: .normal)
-        pair.run(for: .milliseconds(100))
-        pair.right.hold(slow, true)
-        for index in 0..<100 {
-            _ = try pair.left.send(pattern(index, 10_000), on: slow, now: pair.now)
-        }
-        pair.run(for: .seconds(3))
-        let before = pair.received(.right).count
-        #expect(before < 60)
-        _ = try pair.left.send([7], on: quick, now: pair.now)
-        pair.run(for: .seconds(1))
-        #expect(pair.received(.right).last?.bytes == [7])
-        pair.right.hold(slow, false)
-        pair.run(for: .seconds(5))
-        #expect(pair.received(.right).count == 101)
-    }
-
     @Test("an expired message is skipped, not waited for, and its bytes come back to the window")
     func expiry() throws {
         var pair = ConnectionPair()

@@ -9,9 +9,11 @@ struct EndpointKeyMismatchTests {
     func renewal() throws {
         let (network, a, b) = EndpointNetwork.pair()
         network.run(for: .seconds(2))
-        a.endpoint.dial(.member(address: b.address, expected: b.nodeID), now: network.now)
+        let remote = a.endpoint.peer(b.nodeID)
+        a.endpoint.renew(try #require(remote), now: network.now)
         network.run(for: .milliseconds(500))
-        let peer = try #require(b.endpoint.peer(a.nodeID))
+        let found = b.endpoint.peer(a.nodeID)
+        let peer = try #require(found)
         let older = try #require(peer.previous)
         b.endpoint.forget(peer.current, of: peer, now: network.now)
         (peer.current, peer.previous) = (older, nil)

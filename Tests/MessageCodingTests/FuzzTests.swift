@@ -33,18 +33,4 @@ import Testing
         }
         #expect(read > 0 && refused > read)
     }
-
-    @Test("no mutated envelope traps") func envelopes() {
-        var generator = SeededGenerator(seed: 19)
-        let seed = MessageEnvelope.value(type: 7, flags: .wantsReceipt).encode([1, 2, 3])
-        var kept = 0
-        for _ in 0..<20_000 {
-            var bytes = seed
-            mutate(&bytes, using: &generator)
-            guard let (envelope, payload) = try? MessageEnvelope.decode(bytes) else { continue }
-            kept += 1
-            #expect(envelope.encode(payload) == bytes)
-        }
-        #expect(kept > 0)
-    }
 }

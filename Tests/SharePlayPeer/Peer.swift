@@ -78,6 +78,7 @@ final class Peer {
         func reads(_ one: String) -> Bool { kind ?? one == one }
         if reads("notes") { tasks.append(Task { await hearNotes(reliable) }) }
         if reads("fast") { tasks.append(Task { await hearFast(unreliable) }) }
+        if reads("fastdata") { tasks.append(Task { await hearData(unreliable) }) }
         if reads("data") { tasks.append(Task { await hearData(reliable) }) }
         if reads("strings") {
             tasks.append(
@@ -183,6 +184,9 @@ final class Peer {
             case "rejoin": try await session?.session.rejoin()
             case "listen": listen(to: words.count > 1 ? words[1] : nil)
             case "silent": isSilent = true
+            case "block":
+                say("blocking")
+                sleep(UInt32(words[1])!)
             case "journal": journal = session.map { JournalPeer(session: $0) }
             case "attach", "attachfile", "load", "remove", "metadata", "spread":
                 // Others go on meanwhile.

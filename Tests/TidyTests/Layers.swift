@@ -17,22 +17,25 @@ enum Layers {
         "MeshSession": ["MeshConsensus", "MeshTimeline", "MeshWire"],
         "MeshContent": ["MeshWire"],
         "MeshPlayback": ["MeshTimeline", "MeshWire"],
+        "MeshMessaging": ["MeshTransport", "MeshSession", "MeshWire"],
         "MeshEngine": [
-            "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
+            "MeshMessaging", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession",
+            "MeshContent",
             "MeshPlayback", "MeshTimeline", "MeshWire",
         ],
         "MeshFaults": ["MeshWire"],
         "MessageCoding": ["MeshWire"],
         "MeshSimulator": [
             "MeshEngine", "MeshFaults", "MeshCrypto", "MeshTransport", "MeshConsensus",
-            "MeshSession", "MeshContent", "MeshPlayback", "MeshTimeline", "MeshWire",
+            "MeshSession", "MeshContent", "MeshPlayback", "MeshMessaging", "MeshTimeline",
+            "MeshWire",
         ],
         "MeshStore": ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"],
         "MeshNet": ["CLinux", "MeshWire"],
         "Huddle": [
             "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshCrypto", "MeshTransport",
             "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MessageCoding",
-            "MeshTimeline", "MeshWire",
+            "MeshMessaging", "MeshTimeline", "MeshWire",
         ],
         "HuddleConsole": ["Huddle", "MeshWire"],
         "HuddleControl": [
@@ -83,14 +86,14 @@ enum Layers {
         "GroupActivities": ["Foundation", "Observation", "Synchronization"],
         "CoreTransferable": ["Foundation"],
         "AVFoundation": ["Dispatch", "Foundation", "Synchronization"],
-        "HuddleTesting": ["Dispatch", "Synchronization"],
+        "HuddleTesting": ["Dispatch", "FoundationEssentials", "Synchronization"],
     ]
 
     /// The modules whose values only their arguments may decide.
     static let sansIO: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
         "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MessageCoding",
-        "MeshTimeline",
+        "MeshTimeline", "MeshMessaging",
     ]
 
     /// The files that may import a C library where their module's rule is one file, not all.

@@ -109,7 +109,9 @@ import Testing
         let ban = try #require(Self.bans.first { $0.testDescription == name })
         let pattern = try plainRegex(ban.pattern)
         #expect(bad.contains(pattern))
-        #expect(SourceFile(path: "Sources/Core/MeshWire/X.swift", text: "\n" + bad).mentions(ban.words))
+        #expect(
+            SourceFile(path: "Sources/Core/MeshWire/X.swift", text: "\n" + bad).mentions(ban.words)
+        )
         #expect(!good.contains(pattern))
     }
 

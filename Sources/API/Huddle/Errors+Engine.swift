@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshConsensus
 import MeshEngine
 import MeshSession
@@ -112,38 +113,12 @@ extension ValueError {
     }
 }
 
-extension SendReport {
-    /// Throws if the message is too large for its lane.
-    func checkSize() throws(MessengerError) {
-        for reason in [refusal] + failures.map(\.reason) {
-            if case .tooLarge(let size, let limit)? = reason {
-                throw .tooLarge(size: size, limit: limit)
-            }
-        }
-    }
-
-    /// Throws unless everybody got the message.
-    func check(deadline: Duration?) throws(MessengerError) {
-        try checkSize()
-        switch refusal {
-        case .cancelled?: throw .cancelled
-        case .some: throw .sessionInvalidated
-        case nil: break
-        }
-        guard !failures.isEmpty else { return }
-        if deadline != nil, failures.allSatisfy({ $0.reason == .expired }) {
-            throw .deadlineExceeded(undelivered: Set(failures.map(\.participant)))
-        }
-        let pairs = failures.map { ($0.participant, DeliveryFailure($0.reason)) }
-        throw .notDelivered(Dictionary(pairs, uniquingKeysWith: { first, _ in first }))
-    }
-}
-
 extension DeliveryFailure {
     init(_ failure: SendFailure) {
         switch failure {
         case .notActive: self = .notActive
         case .left: self = .left
+        case .unread: self = .unread
         case .peerLost: self = .unreachable
         case .expired, .cancelled: self = .expired
         case .tooManyChannels(let limit): self = .tooManyChannels(limit: limit)

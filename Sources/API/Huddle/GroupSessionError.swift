@@ -1,3 +1,5 @@
+import MeshWire
+import MeshEngine
 import MeshSession
 
 /// Why a participation in a session is over (`40-groupactivities.md` §7).
@@ -90,6 +92,49 @@ extension JoinRefusal: CustomStringConvertible {
 }
 
 extension GroupSessionError {
+    init(
+        _ reason: ParticipantLeaveReason,
+        of participant: ParticipantID,
+        in session: RoomSession?,
+        describe: (MeshSession.Participant) -> Participant
+    ) {
+        self =
+            switch reason {
+            case .left: .left
+            case .processLeft: .roomLeft
+            case .removed(let by, let note, _):
+                .removed(
+                    by: session?.participant(by).map(describe),
+                    note: note.isEmpty ? nil : note
+                )
+            case .unobserved where session?.kicked.contains(participant) == true:
+                .removed(by: nil, note: nil)
+            case .expired, .unobserved: .reconnectTimedOut(after: Limits.grace)
+            }
+    }
+
+    init(_ reason: SessionEndReason, describe: (MeshSession.Participant) -> Participant) {
+        self =
+            switch reason {
+            case .ended(_, let who): .ended(by: who.map(describe))
+            case .replaced(let identifier): .replaced(by: identifier)
+            case .everyoneLeft: .everyoneLeft
+            case .initiatorLeft: .initiatorLeft
+            case .expired: .expired
+            case .upgradeNeeded: .upgradeNeeded
+            case .endedElsewhere, .unobserved: .ended(by: nil)
+            }
+    }
+
+    init(_ exit: RoomExit) {
+        self =
+            switch exit {
+            case .duplicateIdentity: .duplicateIdentity
+            case .removed: .removed(by: nil, note: nil)
+            case .leaving, .full: .roomLeft
+            }
+    }
+
     /// What a failed join makes of a participation.
     package init(joinFailure error: HuddleError) {
         switch error.refusal {

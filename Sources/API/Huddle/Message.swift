@@ -1,4 +1,5 @@
-import MeshEngine
+import MeshTransport
+import MeshMessaging
 public import MeshWire
 
 /// How a message travels.
@@ -7,6 +8,8 @@ public enum DeliveryMode: Hashable, Sendable {
     case reliable
     /// At most once, newest first; for what is soon out of date.
     case unreliable
+
+    var lane: Lane { self == .reliable ? .reliable : .fast }
 }
 
 /// A message as it came.
@@ -21,8 +24,39 @@ public struct Message: Hashable, Sendable {
     public let key: UInt64
     /// The application's bytes.
     public let payload: [UInt8]
-    /// What its sender wants a receipt by, once it was read.
-    let receipt: UInt64?
+    /// The sender as it was when the message arrived; it may have left since.
+    public var sender: Participant { origin.participant }
+
+    private let origin: Sender
+
+    init(_ slice: ReadQueue.Slice, at index: Int) {
+        guard let origin = slice.annotation as? Sender else {
+            preconditionFailure("the hub annotates every batch")
+        }
+        self.origin = origin
+        from = slice.batch.header.flow.source
+        channel = slice.batch.header.flow.channel.name
+        mode = slice.batch.header.flow.channel.lane == .reliable ? .reliable : .unreliable
+        key = slice.batch.key
+        payload = slice.batch.payloads[index]
+    }
+
+    /// Another message of the same batch.
+    init(like other: Message, payload: [UInt8]) {
+        (origin, from, channel) = (other.origin, other.from, other.channel)
+        (mode, key, self.payload) = (other.mode, other.key, payload)
+    }
+}
+
+/// A participant, shared by its messages.
+final class Sender: Hashable, Sendable {
+    let participant: Participant
+
+    init(_ participant: Participant) { self.participant = participant }
+
+    static func == (left: Sender, right: Sender) -> Bool { left.participant == right.participant }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(participant) }
 }
 
 /// Who gets a message.
@@ -31,6 +65,10 @@ public enum MessageRecipients: Hashable, Sendable {
     case all
     /// These participants; the sender among them is left out.
     case only(Set<ParticipantID>)
+
+    var inner: Recipients {
+        if case .only(let chosen) = self { .only(chosen.sorted()) } else { .all }
+    }
 }
 
 /// The rank of a reliable message among others that wait for the same links.
@@ -55,11 +93,11 @@ public enum MessagePriority: Hashable, Sendable {
 
 /// What a reliable send waits for.
 public enum Confirmation: Hashable, Sendable {
-    /// Room in the windows of every recipient's connection: this is the back-pressure.
+    /// Space in every recipient's send buffer; later failures go to ``Session/deliveryFailures``.
     ///
     /// One that has been silent for a second is not waited for: what it misses stands in a backlog.
     case accepted
-    /// The acknowledgment of every recipient's node.
+    /// Admission to every recipient's inbox, where the message stays until it is read.
     case delivered
     /// That every recipient's program has read it: its loop took the message, and came back for the next.
     ///

@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshEngine
 import MeshNet
 import MeshWire
@@ -22,8 +23,8 @@ extension Node {
         let deadline = timer { $0.deadlineCame() }
         let due = timer { $0.sendDue() }
         let rescan = timer { $0.rescanInterfaces() }
-        let contents = timer { $0.contentsDue() }
-        timers = [deadline, due, rescan, contents]
+        let readers = timer { $0.pollReaders() }
+        timers = [deadline, due, rescan, readers]
         turnHandler = loop.addTurnHandler { [weak self] in
             self?.assumeIsolated { $0.endTurn() }
         }
@@ -80,15 +81,26 @@ extension Node {
 
     /// Hands a command of the application to the engine.
     func handle(_ command: MeshEngine.Command) {
+        takeSends()
         isDirty = true
         engine.handle(.command(command), now: loop.turnInstant)
     }
 
     // (4) Drain, (5) send, hand out, arm.
 
-    private func endTurn() {
-        takePosted()
-        // Handing out events can make a command, such as that a reader is full.
+    /// Reports to the engine what readers have consumed.
+    func pollReaders(all: Bool = false) {
+        guard !timers.isEmpty,
+            let reports = registry.scheduler.poll(now: loop.turnInstant, all: all)
+        else { return }
+        for report in reports { handle(.messaging(.report(report))) }
+        loop.arm(timers[3], at: registry.scheduler.deadline)
+    }
+
+    func endTurn() {
+        takeSends()
+        pollReaders()
+        // Handing out events can make a command.
         for _ in 0..<4 where isDirty { drain() }
         if isDirty { loop.arm(timers[0], at: loop.turnInstant) }
     }

@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshCrypto
 import MeshEngine
 import MeshSession
@@ -11,39 +12,33 @@ extension Node {
     func deliver(_ events: [Event]) {
         var isRoomChanged = false
         for event in events {
-            if let request = event.request {
-                answer(request, event)
-            } else {
-                if case .room = event { isRoomChanged = true }
-                hear(event)
+            if case .room = event { isRoomChanged = true }
+            hear(event)
+        }
+        guard isRoomChanged else { return }
+        for hub in registry.hubs where !hub.participation.playback.subscribers.isEmpty {
+            PlaybackPort(session: hub.id, node: self).view(on: self).map {
+                hub.participation.playback.send($0)
             }
         }
-        followJournals()
-        if isRoomChanged { followPlayback() }
-    }
-
-    private func answer(_ request: RequestID, _ event: Event) {
-        if case .inviteOpened(_, let invite) = event { invites[invite.code.slot] = invite }
-        // A send has two answers: it was accepted, and what became of it, often in the same turn. Between
-        // them it may be told that only those who are silent lack it.
-        if case .settledInPart = event { return settledInPart(request) }
-        acceptedPosted(request)
-        waiting.fulfil(request, event)
-        if case .sendOutcome = event { outcomes.fulfil(request, event) }
     }
 
     private func hear(_ event: Event) {
         switch event {
-        case .message, .peer, .content, .contentTaken, .clock: break
-        default: outbox.close()
-        }
-        switch event {
+        case .messaging(let event): dispatch(event)
+        case .attachment(let event): contents.handle(event, on: self)
         case .roomPhase(let phase): enter(phase)
-        case .roomRecord(let record): keep(record)
+        case .roomRecord(let record):
+            if !record.name.isEmpty { roomName = record.name }
+            storage.save(record, name: currentRoomName)
         case .view(let summary):
             let wasSuspended = view?.suspension != nil
             view = summary
-            if wasSuspended != (summary.suspension != nil) { heldSuspension(!wasSuspended) }
+            if wasSuspended != (summary.suspension != nil) {
+                for hub in registry.hubs where hub.participation.local != nil {
+                    hub.participation.events.send(wasSuspended ? .back : .away)
+                }
+            }
             tell(.view(RoomView(summary)))
         case .room(let event): hear(event)
         case .clock(let map): sharedClock.withLock { $0 = map }
@@ -53,27 +48,52 @@ extension Node {
         case .inviteBurned(let slot, let reason):
             invites[slot] = nil
             tell(.inviteBurned(slot: Int(slot), reason: Self.words(reason)))
-        case .message(let message):
-            guard !hearMove(message), !hearReceipt(message) else { break }
-            if mayBeRead(message) { deliver(message) }
         case .peer(let node, let change):
-            switch change {
-            case .connected(let address):
-                note(address, of: node)
-                showLatest(to: node)
-                heard(.connected(node))
-            case .disconnected: heard(.disconnected(node))
-            case .quiet, .heard: break
-            }
+            if case .connected(let address) = change { note(address, of: node) }
         case .merged(let report): tell(.merged(MergeSummary(report)))
         case .versionMismatch(let mismatch): configuration.onVersionMismatch(mismatch)
         case .evidence(let against): tell(.equivocated(against))
-        case .content(let node, let bytes): heard(.message(node, bytes))
-        case .contentTaken(let node, let count): heard(.taken(node, count))
         case .branchDiscarded(let writes): tell(.writesDiscarded(count: writes.count))
-        case .inviteOpened, .inviteRefused, .joined, .joinFailed, .left, .completed, .readReady,
-            .accepted, .settledInPart, .sendOutcome:
-            break  // answers to requests, handled above
+        case .inviteOpened(let request, let invite):
+            invites[invite.code.slot] = invite
+            requests.answer(request, with: event)
+        case .inviteRefused(let request, _), .joined(let request), .joinFailed(let request, _),
+            .left(let request), .completed(let request, _), .readReady(let request, _):
+            requests.answer(request, with: event)
+        }
+    }
+
+    private func dispatch(_ event: MessagingEvent) {
+        switch event {
+        case .received(let batch): registry[batch.header.session].receive(batch, on: self)
+        case .accepted(let request), .failed(let request, _), .continued(let request),
+            .finished(let request, _), .state(let request, _), .moveAnswered(let request, _):
+            requests.answer(request, with: .messaging(event))
+        case .blocked(let stream):
+            registry[stream.session].observers.backPressure.send(
+                BackPressure(participant: stream.target, channel: stream.flow.channel.name)
+            )
+        case .latest(let session, let sender, let name, let value):
+            registry[session].observers.latest.first { $0.name == name }?.changes.send(
+                LatestChange(participant: participant(sender), value: value)
+            )
+        case .notice(_, let sender, let payload):
+            notices.show(payload, from: participant(sender), on: self)
+        case .drainWanted(let session):
+            for (_, queue) in registry[session].queues { queue.update { $0.reportUntilDrained() } }
+        case .covered(let session, let cut):
+            for (_, queue) in registry[session].queues {
+                queue.update { $0.remove(coveredBy: cut) }
+            }
+        case .snapshotWanted(let session, let position):
+            let provider: (@Sendable () async -> [UInt8])? = registry[session].participation
+                .provider
+            Task { [weak self] in
+                let bytes: [UInt8]? = await provider?()
+                let content: StateContent = bytes.map { .bytes($0) } ?? .absent(.noProvider)
+                await self?.handle(.messaging(.provideState(session, position, content)))
+            }
+        case .moveReady(let session): Arbiter.decideNext(in: session, on: self)
         }
     }
 
@@ -85,11 +105,12 @@ extension Node {
             Task { await joinSharedSession() }
         case .left(let exit):
             view = nil
-            record = nil
+            storage.record = nil
             tell(.left)
-            endedAll(error(exit))
+            end(nil, GroupSessionError(exit))
             invites = [:]
-        case .none, .connecting: break
+        case .connecting: registry.forgetEnded()
+        case .none: break
         }
     }
 
@@ -108,126 +129,42 @@ extension Node {
             tell(.nameChanged(process.nodeID, shown(process).profile.name))
             changedProfile(of: process)
         case .sessionStarted(let session):
-            began(session)
+            registry.start(
+                SessionUpdate(
+                    session: Session(id: session.id, node: self),
+                    slot: session.slot,
+                    activity: SessionActivity(session.activity),
+                    initiator: session.initiator.nodeID,
+                    isLocallyInitiated: session.initiator == engine.process
+                )
+            )
             tell(.sessionStarted(session.id))
         case .sessionEnded(let session, let reason):
-            ended(session, error(reason))
+            end(session, GroupSessionError(reason, describe: participant))
             tell(.sessionEnded(session))
-        case .participantJoined(let session, let who):
-            came(who, into: session)
-            takesPart(who)
-            showLatest(to: who, in: session)
-            hubs[session]?.deliver(ParticipantChange.joined(participant(who)))
-        case .participantAway(let session, let who):
-            followArbiter(in: session)
-            hubs[session]?.deliver(.away(participant(who)))
-        case .participantBack(let session, let who), .participantReturned(let session, let who):
-            came(who, into: session)
-            followArbiter(in: session)
-            takesPart(who)
-            showLatest(to: who, in: session)
-            hubs[session]?.deliver(.returned(participant(who)))
-        case .participantLeft(let session, let who, let reason):
-            went(who, from: session, reason)
-            hubs[session]?.latest.gone(participant(who))
-            stateGone(who.id, from: session)
-            hubs[session]?.receipts.gone(who.id)
-            hubs[session]?.deliver(.left(participant(who)))
-        case .logAppended(let session, let record): appended(record, in: session)
-        case .logRolledBack(let session, let records): rolledBack(records, in: session)
-        case .moveRefused(let session, let move, let note):
-            let reason = SafeText.clean(note, toBytes: Arbiter.reasonLimit)
-            answered(move, .failure(.refused(reason)), in: session)
-        case .leadChanged(let session, _, _, _):
-            followArbiter(in: session)
-            hubs[session]?.deliver(.lead(lead(of: session)))
-        case .valueChanged(let session, let key, let value, _):
-            hubs[session]?.deliver(ValueChange(key: key, value: value.flatMap(Value.init)))
         case .conflictFound(let conflict): tell(.conflictFound(Conflict(conflict)))
-        case .attachmentAdded(let session, let record): added(record, to: session)
-        case .attachmentRemoved(let session, let attachment): removed(attachment, from: session)
         case .conflictSettled(let session, let subject, let key):
             tell(.conflictSettled(session, Conflict.Subject(subject), key: key))
-        case .activityChanged(let session, let activity): heldActivity(session, activity)
-        case .optionsChanged(let session, let options): heldOptions(session, options)
-        case .stateRequested(let session, let request): stateRequested(request, in: session)
-        case .leadModeChanged(let session, _): followArbiter(in: session)
-        case .playbackChanged, .upgradeNeeded: break
+        case .participantJoined(let id, _), .participantAway(let id, _),
+            .participantBack(let id, _), .participantReturned(let id, _),
+            .participantLeft(let id, _, _), .leadChanged(let id, _, _, _),
+            .valueChanged(let id, _, _, _), .logAppended(let id, _), .logRolledBack(let id, _),
+            .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
+            .optionsChanged(let id, _):
+            registry[id].apply(event, on: self)
+        case .moveRefused, .stateRequested, .leadModeChanged, .playbackChanged, .upgradeNeeded:
+            break
         }
     }
 
-    /// Hands messages to their readers, whose senders wait if one of them is full.
-    func deliver(_ message: InboundMessage) {
-        guard !isNotice(message), !hearLatest(message) else { return }
-        let mustWait = hub(message.session).deliver(Message.all(of: message))
-        tellDropped(in: message.session)
-        if mustWait { holdBack(message.session, message.channel) }
+    /// Ends one session, or all; queued sends go first, so that their failures can still be reported.
+    private func end(_ session: SessionID?, _ reason: GroupSessionError) {
+        sends.setOpen(session, false)
+        takeSends()
+        registry.end(session, reason)
     }
 
-    func messages(
-        of session: SessionID,
-        on channel: String,
-        _ mode: DeliveryMode
-    ) -> MailboxSequence<Message> {
-        let messages = hub(session).read(
-            channel,
-            mode,
-            onSpace: { [weak self] in Task { await self?.makeSpace(session, channel) } },
-            onSettled: { [weak self] key, isTaken in
-                Task { await self?.settled(key, isTaken: isTaken, in: session) }
-            }
-        )
-        // The senders may have waited for a first reader.
-        if mode == .reliable { makeSpace(session, channel) }
-        return messages
-    }
-
-    /// A reader has room again: its channel's senders may go on.
-    private func makeSpace(_ session: SessionID, _ channel: String) {
-        if hubs[session]?.makeSpace(channel) == true { reopen(session, channel) }
-        serveState(session)
-    }
-
-    /// Lets a channel's senders go on, unless somebody else holds them back.
-    func reopen(_ session: SessionID, _ channel: String) {
-        guard let hub = hubs[session], !hub.paused.contains(channel),
-            !hub.state.exchange.streams.full.contains(channel)
-        else { return }
-        pause(session, channel, false)
-    }
-
-    /// Makes a channel's senders wait.
-    func holdBack(_ session: SessionID, _ channel: String) { pause(session, channel, true) }
-
-    private func pause(_ session: SessionID, _ channel: String, _ isPaused: Bool) {
-        guard !isStopped else { return }
-        handle(.pauseReading(session, channel: channel, isPaused: isPaused))
-    }
-
-    func participantChanges(of session: SessionID) -> MailboxSequence<ParticipantChange> {
-        hub(session).readParticipants()
-    }
-
-    func valueChanges(of session: SessionID) -> MailboxSequence<ValueChange> {
-        hub(session).readValues()
-    }
-
-    /// The readers of a session, made when the first one asks or the first message comes.
-    func hub(_ session: SessionID) -> SessionHub {
-        if let hub = hubs[session] { return hub }
-        let hub = SessionHub()
-        guard !isStopped else {
-            hub.finish(.roomLeft)
-            return hub
-        }
-        hubs[session] = hub
-        return hub
-    }
-
-    private func tell(_ update: RoomUpdate) {
-        listeners.removeAll { $0.isAbandoned }
-        for listener in listeners { listener.send(update) }
-    }
+    private func tell(_ update: RoomUpdate) { roomUpdates.send(update) }
 
     private func note(_ address: SocketAddress, of node: NodeID) {
         var known = addresses[node] ?? []
@@ -241,38 +178,6 @@ extension Node {
         switch reason {
         case .guesses: "the invitation was closed after five wrong guesses"
         case .expired: "the invitation expired after ten minutes"
-        }
-    }
-}
-
-extension Event {
-    /// The request that this event answers.
-    var request: RequestID? {
-        switch self {
-        case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
-            .joinFailed(let request, _), .left(let request), .completed(let request, _),
-            .readReady(let request, _), .accepted(let request),
-            .settledInPart(let request), .sendOutcome(let request, _):
-            request
-        case .roomPhase, .roomRecord, .view, .room, .inviteUsed, .inviteBurned, .message, .content,
-            .contentTaken, .peer, .branchDiscarded, .evidence, .merged, .clock, .versionMismatch:
-            nil
-        }
-    }
-}
-
-extension Message {
-    /// Each message of a row by itself.
-    static func all(of row: InboundMessage) -> [Message] {
-        row.payloads.map { payload in
-            Message(
-                from: row.from,
-                channel: row.channel,
-                mode: row.lane == .reliable ? .reliable : .unreliable,
-                key: row.key,
-                payload: payload,
-                receipt: row.receipt
-            )
         }
     }
 }

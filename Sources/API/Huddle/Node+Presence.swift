@@ -1,9 +1,8 @@
-public import FoundationEssentials
 import MeshCrypto
 import MeshEngine
 import MeshNet
 import MeshSession
-public import MeshWire
+package import MeshWire
 
 // What the module of Apple's names needs beside the public interface.
 extension Node {
@@ -11,7 +10,7 @@ extension Node {
     package func presence(
         of session: SessionID
     ) -> (present: Set<Participant>, changes: MailboxSequence<ParticipantChange>) {
-        (Set(participants(of: session)), participantChanges(of: session))
+        (Set(participants(of: session)), registry[session].observers.participants.subscribe())
     }
 
     /// What runs in the slot of which the room has one, and whether this process started it.
@@ -47,33 +46,6 @@ extension Node {
     package nonisolated func sleep(for duration: Duration) async {
         await loop.sleep(for: duration)
     }
-}
-
-extension SessionID {
-    /// The identifier as Foundation has it.
-    public var uuid: UUID { UUID(bytes) }
-}
-
-extension ParticipantID {
-    /// The identifier as Foundation has it.
-    public var uuid: UUID { UUID(bytes) }
-}
-
-extension UUID {
-    init(_ bytes: [UInt8]) {
-        func byte(_ index: Int) -> UInt8 { index < bytes.count ? bytes[index] : 0 }
-        self.init(
-            uuid: (
-                byte(0), byte(1), byte(2), byte(3), byte(4), byte(5), byte(6), byte(7), byte(8),
-                byte(9), byte(10), byte(11), byte(12), byte(13), byte(14), byte(15)
-            )
-        )
-    }
-}
-
-extension AttachmentID {
-    /// The identifier as Foundation has it.
-    public var uuid: UUID { UUID(bytes) }
 }
 
 /// The hash that names of message types are told by.

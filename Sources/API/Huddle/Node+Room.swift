@@ -2,7 +2,6 @@ import MeshCrypto
 import MeshEngine
 import MeshNet
 import MeshSession
-import MeshStore
 import MeshTransport
 import MeshWire
 
@@ -21,7 +20,7 @@ extension Node {
         let members = (engine.room?.members ?? []).map { member in
             Member(
                 node: member.process.nodeID,
-                name: shown(member).profile.name,
+                name: shown(member.process).profile.name,
                 isPresent: member.isPresent,
                 isLeader: member.process == leader,
                 isLocal: member.process == engine.process
@@ -51,9 +50,7 @@ extension Node {
     // MARK: Updates
 
     package func updates() -> MailboxSequence<RoomUpdate> {
-        let mailbox = Mailbox<RoomUpdate>(.newest(1024))
-        listeners.append(mailbox)
-        return mailbox.makeSequence()
+        roomUpdates.subscribe()
     }
 
     // MARK: Invitations
@@ -115,21 +112,25 @@ extension Node {
     /// Leaves the room for good, or gives up getting into one.
     package func leaveRoom() async throws(HuddleError) {
         guard phase != .none else { throw .noRoom }
-        let room = record?.secret.room
+        let room = storage.record?.secret.room
         // Who waits to get in hears that it was stopped, not that nothing was found.
-        if let entering { waiting.fulfil(entering.request, nil) }
+        if let entering { requests.answer(entering.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
-        record = nil
-        await saving?.value
-        guard let room, let store else { return }
-        do {
-            try store.delete(room)
-        } catch {
-            throw HuddleError(
-                .roomFile,
-                "left the room, but cannot delete its file: \(error)",
-                hint: "remove \(configuration.places.rooms)"
-            )
-        }
+        storage.record = nil
+        await storage.saving?.value
+        if let room { try storage.delete(room) }
+    }
+
+    // MARK: Storage
+
+    package var storeFailure: String? { storage.failure }
+
+    /// Whether nobody else was ever in this room, as far as this node knows.
+    package var wasAlwaysAlone: Bool { storage.record?.addresses.isEmpty ?? true }
+
+    /// The name of the room that the next start can resume, if a readable one is stored.
+    package func roomToResume() async -> String? {
+        await storage.saving?.value
+        return (try? storage.load())?.name
     }
 }

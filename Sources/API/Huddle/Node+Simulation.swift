@@ -54,7 +54,7 @@ extension Node {
 
     /// A datagram came from the simulated network.
     package func receive(_ datagram: RawSpan, from sender: SocketAddress) {
-        guard !isStopped, !socket.swallows(sender, whose: knownAddresses) else { return }
+        guard !timers.isEmpty, !socket.swallows(sender, whose: knownAddresses) else { return }
         isDirty = true
         engine.handle(.datagram(datagram, from: sender), now: loop.turnInstant)
     }
@@ -62,8 +62,8 @@ extension Node {
     /// What is under way; `digests` asks for the state's digest too, which takes a moment.
     package func progress(digests: Bool) -> NodeProgress {
         NodeProgress(
-            requests: waiting.count,
-            messages: outcomes.count,
+            requests: requests.counts.commands,
+            messages: requests.counts.sends,
             isEntering: entering != nil,
             epoch: view?.isUsable == true ? view?.epoch : nil,
             state: digests ? stateDigest : nil

@@ -20,7 +20,7 @@ extension Node {
     /// The name that a node shows in the room; empty if it shows none.
     package func name(of node: NodeID) -> String {
         let member = engine.room?.members.first { $0.process.nodeID == node }
-        return member.map { shown($0).profile.name } ?? ""
+        return member.map { shown($0.process).profile.name } ?? ""
     }
 
     /// The room's name.

@@ -1,3 +1,5 @@
+import MeshSession
+import MeshMessaging
 import MeshCrypto
 import MeshEngine
 import MeshFaults
@@ -51,39 +53,28 @@ public actor Node {
 
     // MARK: Requests (`Node+Requests.swift`)
 
-    var nextRequest: RequestID = 1
-    var waiting: [RequestID: AwaitedEvent] = [:]
-    var outcomes: [RequestID: AwaitedEvent] = [:]
-    /// Of messages whose outcome is awaited: whether all have it but those who are silent.
-    var settling: [RequestID: PartialOutcome] = [:]
-    /// Messages that nobody waits for (`Outbox.swift`), and what each request costs there.
-    nonisolated let outbox = Outbox()
-    var posted: [RequestID: Int] = [:]
+    nonisolated let lastRequest: Atomic<RequestID> = Atomic(0)
+    var requests: RequestTable = RequestTable()
+    nonisolated let sends: SendQueue
     var phase = RoomPhase.none
     /// The way into a room that is under way.
     var entering: (request: RequestID, kind: RoomEntry)?
     var isStopped = false
-    var paces = Paces()
+    var limiters: (journal: RateLimiter, state: RateLimiter, profile: RateLimiter) = (
+        RateLimiter(CommandType.journalPace), RateLimiter(CommandType.statePace),
+        RateLimiter(CommandType.profilePace)
+    )
     /// What this node shows to others.
     public internal(set) var profile: Profile
-    /// Profiles whose signatures were asked for; looked up, never walked.
-    var knownProfiles: [NodeID: KnownProfile] = [:]
+    var profiles: ProfileCache = ProfileCache()
 
     // MARK: What the application listens to (`Node+Events.swift`)
 
     var roomName = ""
     var view: ViewSummary?
-    var hubs: [SessionID: SessionHub] = [:]
-    var listeners: [Mailbox<RoomUpdate>] = []
-    /// The sessions that run, as far as the application was told; walked by ``standingOrder``.
-    var standings: [SessionID: SessionStanding] = [:]
-    var standingOrder: [SessionID] = []
-    var sessionListeners: [Mailbox<SessionUpdate>] = []
-    var board = NoticeBoard()
-    /// How the last sessions ended for this node.
-    var ends: [(session: SessionID, reason: GroupSessionError)] = []
-    /// Numbers drawn for joins that are not in the log yet.
-    var nonces: [SessionID: UInt64] = [:]
+    let registry: SessionRegistry
+    let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
+    package nonisolated let notices: NoticeRouter = NoticeRouter()
     var addresses: [NodeID: [SocketAddress]] = [:]
     var networks = NearbyNetworks()
     var invites: [UInt8: OpenInvite] = [:]
@@ -91,17 +82,10 @@ public actor Node {
     /// The clock that the room shares, beside this node's own (`Playback/`).
     nonisolated let sharedClock = Mutex<ClockMap?>(nil)
 
-    // MARK: Journals (`Journal/Node+Journal.swift`)
+    // MARK: Storage
 
-    let contents: ContentKeeper
-
-    var record: MeshEngine.RoomRecord?
-    /// The last write of the room's record, which waits for those before it.
-    var saving: Task<Void, Never>?
-    /// Why the room could not be stored, if so.
-    package internal(set) var storeFailure: String?
-    /// Where rooms are stored to come back; a simulated node has no disk.
-    let store: RoomStore?
+    let contents: ContentStore = ContentStore()
+    let storage: RoomStorage
     private var lock: InstanceLock?
     /// What identifiers are drawn from.
     var secrets: any SecretSource
@@ -115,11 +99,12 @@ public actor Node {
         engine = parts.engine
         socket = parts.socket
         discovery = parts.discovery
-        store = parts.store
+        storage = RoomStorage(parts.store, folder: parts.configuration.places.rooms)
         lock = parts.lock
         secrets = parts.secrets
         received = ReceiveBatch(isUsable: !parts.socket.sockets.isEmpty)
-        contents = ContentKeeper(of: parts.id)
+        sends = SendQueue(loop: parts.loop)
+        registry = SessionRegistry(scheduler: ReadScheduler(loop: parts.loop))
     }
 
     deinit {
@@ -169,9 +154,9 @@ public actor Node {
     /// both become one room when they meet; a room that follows the majority is suspended till then.
     public func resumeRoom() async throws(HuddleError) -> Room? {
         try requireNoRoom()
-        guard let record = try storedRoom() else { return nil }
+        guard let record = try storage.load() else { return nil }
         roomName = record.name
-        self.record = record
+        storage.record = record
         switch await enter(.resuming, { .resumeRoom($0, record) }) {
         case .joined?: return Room(node: self, name: record.name)
         case .joinFailed(_, let failure)?: throw HuddleError(failure)
@@ -203,10 +188,23 @@ public actor Node {
     /// Harmless if it was stopped before. Every wait ends, every sequence finishes.
     public func stop() async {
         guard !isStopped else { return }
-        closeOutbox()
+        sends.setOpen(nil, false)
         isStopped = true
-        await sayFarewell()
-        await saving?.value
+        if case .joined = phase {
+            takeSends()
+            // Earlier messages get up to ten seconds, and the leave itself two.
+            let isFlushed: Bool = engine.messaging.isFlushed(
+                through: engine.messaging.serial,
+                in: nil
+            )
+            let request: RequestID = takeRequest()
+            _ = await wait(
+                for: request,
+                within: .seconds(isFlushed ? 2 : 12),
+                after: .leaveRoom(request)
+            )
+        }
+        await storage.saving?.value
         stopDriving()
         // Another node may run with this identity now, in this process or another.
         lock = nil
@@ -217,7 +215,7 @@ public actor Node {
     /// Whoever waits in this process hears of it; the room's other members find out by themselves.
     package func crash() {
         guard !isStopped else { return }
-        outbox.close()
+        sends.setOpen(nil, false)
         isStopped = true
         stopDriving()
         lock = nil
@@ -241,9 +239,9 @@ public actor Node {
         _ kind: RoomEntry,
         _ make: (RequestID) -> MeshEngine.Command
     ) async -> Event? {
-        let request = nextRequest
+        let request = takeRequest()
         if entering == nil { entering = (request, kind) }
-        let event = await perform(make)
+        let event = await perform(as: request, make)
         if event != nil, entering?.request == request { entering = nil }
         return event
     }
@@ -268,6 +266,8 @@ package enum RoomEntry: String, Sendable {
 }
 
 extension HuddleError {
+    static let notJoined = HuddleError(.notJoined, "this node is not a participant in the session")
+    static let participationEnded = HuddleError(.noSession, "this node is no longer in the session")
     static let stopped = HuddleError(.stopped, "the node was stopped")
     package static let noRoom = HuddleError(
         .noRoom,

@@ -36,8 +36,6 @@ struct NoticeBody: Hashable, Sendable {
     var subject: Notice.Subject
     var text = ""
 
-    /// The channel of the shared session that carries notices.
-    static let channel = "huddle.notice"
     private static let version: UInt8 = 1
 
     init(subject: Notice.Subject, text: String = "") {
@@ -87,25 +85,5 @@ struct NoticeBody: Hashable, Sendable {
         default: throw .invalid(at: 1)
         }
         try reader.finish()
-    }
-}
-
-/// Lets at most five notices a second of each sender through (`40-groupactivities.md` §8).
-struct NoticeGate {
-    private var times: [NodeID: [Instant]] = [:]
-
-    static let perSecond = 5
-    private static let second = Duration.seconds(1)
-
-    /// Whether a notice of `sender` that comes at `now` is shown.
-    mutating func admits(_ sender: NodeID, at now: Instant) -> Bool {
-        let recent = (times[sender] ?? []).filter { now - $0 < Self.second }
-        guard recent.count < Self.perSecond else { return false }
-        // Who was silent for a second needs no memory; so there are never more than the room's members.
-        if times.count >= Limits.members {
-            times = times.filter { $0.value.contains { now - $0 < Self.second } }
-        }
-        times[sender] = recent + [now]
-        return true
     }
 }

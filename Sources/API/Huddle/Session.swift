@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshEngine
 import MeshSession
 import MeshTransport
@@ -62,7 +63,7 @@ public final class Session: Identifiable, Sendable {
     ///
     /// A reader more than 4,096 changes behind loses the oldest; ``participants`` has the whole.
     public func participantChanges() async -> MailboxSequence<ParticipantChange> {
-        await node.participantChanges(of: id)
+        await node.withHub(of: id) { hub, _ in hub.observers.participants.subscribe() }
     }
 
     // MARK: Lead
@@ -109,12 +110,14 @@ public final class Session: Identifiable, Sendable {
         deadline: Duration? = nil,
         priority: MessagePriority = .normal
     ) async throws(MessengerError) {
-        var message = outbound(payload, channel, recipients)
-        message.expires = deadline
-        message.priority = priority.inner
-        message.acknowledgeAtOnce = confirm != .accepted
-        if confirm == .accepted, node.post(message) { return }
-        try await node.send(message, confirm: confirm)
+        try await send(
+            contentsOf: [payload],
+            on: channel,
+            to: recipients,
+            confirm: confirm,
+            deadline: deadline,
+            priority: priority
+        )
     }
 
     /// Sends messages on the reliable lane, as if one after the other.
@@ -138,14 +141,19 @@ public final class Session: Identifiable, Sendable {
         deadline: Duration? = nil,
         priority: MessagePriority = .normal
     ) async throws(MessengerError) {
-        guard !payloads.isEmpty else { return }
-        var message = outbound([], channel, recipients)
-        message.payloads = payloads
+        var message = OutboundMessage(session: id, channel: Channel(channel), payloads: payloads)
+        message.recipients = recipients.inner
         message.expires = deadline
         message.priority = priority.inner
-        message.acknowledgeAtOnce = confirm != .accepted
-        if confirm == .accepted, node.post(message) { return }
-        try await node.send(payloads, like: message, confirm: confirm)
+        message.flags = confirm == .delivered ? .awaited : confirm == .processed ? .receipt : []
+        let oversized: Int? = payloads.firstIndex { $0.count > OutboundMessage.byteLimit }
+        if let oversized { message.payloads.removeSubrange(oversized...) }
+        if !message.payloads.isEmpty {
+            try await node.send(message, until: confirm == .accepted ? .accepted : .finished)
+        }
+        if let oversized {
+            throw .tooLarge(size: payloads[oversized].count, limit: OutboundMessage.byteLimit)
+        }
     }
 
     /// Sends a message on the fast lane: at most once, never after a newer one of its `key`.
@@ -159,64 +167,42 @@ public final class Session: Identifiable, Sendable {
         latest: Bool = false,
         to recipients: MessageRecipients = .all
     ) async throws(MessengerError) {
-        var message = outbound(payload, channel, recipients)
-        message.lane = .fast
+        var message = OutboundMessage(
+            session: id,
+            channel: Channel(channel, lane: .fast),
+            payloads: [payload]
+        )
+        message.recipients = recipients.inner
         message.key = key
         message.latest = latest
-        // Larger ones may be refused, which the sender hears of the node.
-        if payload.count <= Limits.datagramFloorBytes, node.post(message) { return }
-        try await node.send(message, confirm: .accepted)
+        try await node.send(message, until: .accepted)
     }
 
-    /// Hands a reliable message to its lane, and returns when the windows have room for it.
+    /// Returns a new reader of a channel, starting at the first message that no reader has taken.
     ///
-    /// What becomes of it is the ``SentMessage``'s to tell; two calls one after the other keep their order.
-    package func beginSend(
-        _ payload: [UInt8],
-        on channel: String,
-        to recipients: MessageRecipients
-    ) async throws(MessengerError) -> SentMessage {
-        var message = outbound(payload, channel, recipients)
-        message.acknowledgeAtOnce = true
-        return SentMessage(request: try await node.accept(message), node: node)
-    }
-
-    /// The messages of a channel from now on; the first reader also gets those that came before.
-    ///
-    /// Each call is a reader of its own. Of the reliable lane it gets every message; if it is 4 MiB
-    /// behind, the senders wait, as they do while a channel has 128 messages or 512 KiB and nobody has
-    /// read it yet. Of the fast lane the oldest are dropped beyond 1,024 (256 before the first
-    /// reader). Once all its readers have let go, a channel keeps the newest 256 messages, at most
-    /// 1 MiB, for the next.
+    /// Reliable senders wait for the slowest reader. A reader of the fast lane keeps the newest 1,024
+    /// messages. The sequence ends after the session's last message. <doc:Messaging> says what a
+    /// channel keeps while it has no reader.
     public func messages(
         on channel: String = "",
         mode: DeliveryMode = .reliable
     ) async -> MailboxSequence<Message> {
-        await node.messages(of: id, on: channel, mode)
+        await node.withHub(of: id) { hub, _ in
+            hub.queue(Channel(channel, lane: mode.lane)).subscribe()
+        }
     }
 
-    private func outbound(
-        _ payload: [UInt8],
-        _ channel: String,
-        _ recipients: MessageRecipients
-    ) -> OutboundMessage {
-        var message = OutboundMessage(session: id, channel: channel, payload: payload)
-        if case .only(let chosen) = recipients { message.recipients = .only(chosen.sorted()) }
-        return message
-    }
-}
-
-/// A reliable message on its way.
-package struct SentMessage: Sendable {
-    let request: RequestID
-    let node: Node
-
-    /// Waits until every recipient has it; throws what went wrong, naming who did not get it.
+    /// The failures of sends that had already returned, because they were `.accepted` or cancelled.
     ///
-    /// `inPart` is called at most once before: when some have it and the others are silent.
-    package func outcome(
-        inPart: @escaping @Sendable () -> Void
-    ) async throws(MessengerError) {
-        try await node.outcome(of: request, inPart: inPart)?.check(deadline: nil)
+    /// One error may stand for several consecutive messages. The newest 256 are kept for a late reader.
+    public var deliveryFailures: MailboxSequence<MessengerError> {
+        get async { await node.withHub(of: id) { hub, _ in hub.failures.broadcast.subscribe() } }
+    }
+
+    /// Names a participant each time that sends start waiting for it to read.
+    public var backPressure: MailboxSequence<BackPressure> {
+        get async {
+            await node.withHub(of: id) { hub, _ in hub.observers.backPressure.subscribe() }
+        }
     }
 }

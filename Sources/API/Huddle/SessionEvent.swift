@@ -154,17 +154,19 @@ extension Session {
 
     /// What the participants do together; `nil` once the session has ended.
     public var activity: SessionActivity? {
-        get async { await node.sessionActivity(of: id) }
+        get async { await node.state(of: id).map { SessionActivity($0.activity) } }
     }
 
     /// Capacity, lock and life; `nil` once the session has ended.
     public var options: Options? {
-        get async { await node.options(of: id) }
+        get async { await node.state(of: id).map { Options($0.options, $0.lifetime) } }
     }
 
     /// Whether this process started the session; `false` once it has ended.
     public var isLocallyInitiated: Bool {
-        get async { await node.isLocallyInitiated(id) }
+        get async {
+            await node.withHub(of: id) { hub, _ in hub.update?.isLocallyInitiated == true }
+        }
     }
 
     /// Replaces the activity for all; the session stays.
@@ -172,7 +174,7 @@ extension Session {
     /// Of several at once the one that the room's log has last stays. Throws `notJoined`, `tooLarge`, or
     /// `refused` if the session's rules say no.
     public func replaceActivity(_ activity: SessionActivity) async throws(HuddleError) {
-        try await node.replaceActivity(of: id, activity)
+        _ = try await node.submit(.setActivity(activity.inner), session: id)
     }
 
     // MARK: Rules
@@ -205,7 +207,7 @@ extension Session {
         _ participant: ParticipantID,
         note: String = ""
     ) async throws(HuddleError) {
-        try await node.remove(participant, from: id, isBan: false, note: note)
+        _ = try await node.submit(.remove(participant, isBan: false, note: note), session: id)
     }
 
     /// Takes a participant out and keeps its node from joining again, for the life of the session.
@@ -215,7 +217,7 @@ extension Session {
         _ participant: ParticipantID,
         note: String = ""
     ) async throws(HuddleError) {
-        try await node.remove(participant, from: id, isBan: true, note: note)
+        _ = try await node.submit(.remove(participant, isBan: true, note: note), session: id)
     }
 
     /// What happens to this node's part in the session, from how it stands now to its end.
@@ -223,7 +225,18 @@ extension Session {
     /// Begins with `joined` if this node is a participant, and ends after `invalidated`, which comes at
     /// once if the session has ended. To join again is another participation with events of its own.
     public var events: MailboxSequence<SessionEvent> {
-        get async { await node.sessionEvents(of: id) }
+        get async {
+            await node.withHub(of: id) { hub, _ in
+                guard hub.update != nil else {
+                    return Broadcast(capacity: 1).subscribe(startingWith: [
+                        .invalidated(hub.end ?? .joinRefused(.unknownSession))
+                    ])
+                }
+                return hub.participation.events.subscribe(
+                    startingWith: hub.participation.local.map { [.joined($0)] } ?? []
+                )
+            }
+        }
     }
 
     /// The identifier that this node's participant has or, before the join, will have; `nil` without a

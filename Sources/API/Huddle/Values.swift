@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshSession
 import MeshWire
 
@@ -67,30 +68,37 @@ public struct Values: Sendable {
     ///
     /// ``current(_:)`` asks the leader first, so it also sees what was just written elsewhere.
     public subscript(key: String) -> Value? {
-        get async { await node.value(key, in: session) }
+        get async { await node.state(of: session)?.values[key].flatMap(Value.init) }
     }
 
     /// The value of a key, no older than this call (linearizable).
     public func current(_ key: String) async throws(HuddleError) -> Value? {
         try await node.catchUp()
-        return await node.value(key, in: session)
+        return await self[key]
     }
 
     /// Every key and value of this node's own state, sorted by key.
     public var all: [(key: String, value: Value)] {
-        get async { await node.values(in: session) }
+        get async {
+            await (node.state(of: session)?.values.entries ?? []).compactMap { entry in
+                Value(entry.value).map { (entry.key, $0) }
+            }
+        }
     }
 
     /// Changes from now on, in the order of the room's log.
     ///
     /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole.
     public func changes() async -> MailboxSequence<ValueChange> {
-        await node.valueChanges(of: session)
+        await node.withHub(of: session) { hub, _ in hub.observers.values.subscribe() }
     }
 
     private func write(_ command: RoomCommand) async throws(ValueError) -> Revision {
-        let result = await node.write(command, session: session)
-        return try result.get()
+        do {
+            return Revision(try await node.submit(command, session: session).position)
+        } catch {
+            throw ValueError(error)
+        }
     }
 }
 

@@ -130,7 +130,11 @@ public final class GroupActivityInvitation: Sendable {
     public func announce() async {
         do throws(MessengerError) {
             let subject = Notice.Subject.invitation(number, activity: activityIdentifier)
-            try await room.node.post(subject, title.cut(toBytes: Notice.textLimit))
+            try await room.node.notices.post(
+                subject,
+                title.cut(toBytes: Notice.textLimit),
+                on: room.node
+            )
         } catch {
             Self.say("cannot invite the room's members: \(error)")
         }

@@ -50,6 +50,7 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
     package var isJoined: @Sendable () -> Bool { { [core] in core.isJoined } }
 
     let core: SessionCore
+    private let writer: ActivityWriter
     private let changes = OwnChanges()
     /// What others do already and this program does not yet.
     @MainActor private var held: SessionActivity?
@@ -61,13 +62,15 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
     init(
         _ update: SessionUpdate,
         local: Participant,
+        channels: SessionCore.Channels,
         activity: UncheckedBox<ActivityType>,
         directory: any SessionOffering
     ) {
         id = update.session.id.uuid
         isLocallyInitiated = update.isLocallyInitiated
         localParticipant = local
-        core = SessionCore(session: update.session, local: local)
+        core = SessionCore(session: update.session, local: local, channels: channels)
+        writer = ActivityWriter(update)
         self.activity = activity.value
         self.directory = directory
         core.follow(for: self)
@@ -82,13 +85,19 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
 
     /// Takes part no more; the others go on.
     public func leave() {
-        core.act(for: self) { session throws(HuddleError) in try await session.leave() }
+        core.act(for: self) { [writer] session throws(HuddleError) in
+            await writer.flush()
+            try await session.leave()
+        }
         core.tell(self, .event(.invalidated(.left)))
     }
 
     /// Ends the session for all.
     public func end() {
-        core.act(for: self) { session throws(HuddleError) in try await session.end() }
+        core.act(for: self) { [writer] session throws(HuddleError) in
+            await writer.flush()
+            try await session.end()
+        }
     }
 
     /// Asks to be brought to the front: ``GroupActivityPolicy/foreground`` decides.
@@ -104,11 +113,7 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
         guard case .joined = state, let payload = try? ActivityPayload.encode(activity) else {
             return
         }
-        core.act(for: self) { session throws(HuddleError) in
-            guard var new = await session.activity else { return }
-            new.payload = payload
-            try await session.replaceActivity(new)
-        }
+        writer.write(payload) { [weak self] in self?.hold($0) }
     }
 
     @MainActor
@@ -194,16 +199,18 @@ extension GroupSession: SessionListener {
         switch news {
         case .present(let participants): publish(participants)
         case .change(.joined(let who)), .change(.returned(let who)):
+            if activeParticipants.first(where: { $0 == who })?.isPresent == false { renew(who) }
             publish(activeParticipants.union([who]))
-        case .change(.profile(let who)): renew(who)
+        case .change(.profile(let who)), .change(.away(let who)): renew(who)
         case .change(.left(let who)): publish(activeParticipants.subtracting([who]))
-        case .event(.activityChanged(let activity)): hold(activity)
+        case .event(.activityChanged(let activity)):
+            if writer.receive(activity.payload) { hold(activity) }
         case .event(.invalidated(.replaced(let by))): giveWay(.replaced(by: by))
         case .event(.invalidated(let reason)): invalidate(reason)
         case .failure(let error):
             // What was refused while taking part changes nothing; a join that fails is the end of it.
             if case .waiting = state { invalidate(GroupSessionError(joinFailure: error)) }
-        case .change(.away), .change(.lead), .event(.joined), .event(.away), .event(.back),
+        case .change(.lead), .event(.joined), .event(.away), .event(.back),
             .event(.optionsChanged):
             break
         }

@@ -5,8 +5,8 @@ import Synchronization
 /// Sends and receives values of any `Codable` type, between the participants of a session.
 ///
 /// Messengers of one session and mode share one channel; those of different modes never see each other's
-/// messages. Nobody gets its own. What comes before anybody asks for it is kept: of each type the newest
-/// 256 messages, at most 1 MiB.
+/// messages. Nobody gets its own. A type without a reader keeps all its messages for 10 s; if it never
+/// had one, it then keeps the newest 256, at most 1 MiB.
 public final class GroupSessionMessenger: Sendable {
     /// How messages travel.
     public typealias DeliveryMode = Huddle.DeliveryMode
@@ -14,7 +14,8 @@ public final class GroupSessionMessenger: Sendable {
     /// How this messenger's messages travel.
     public let deliveryMode: DeliveryMode
 
-    private let hub: MessageHub
+    private let core: SessionCore
+    private let channel: MessengerChannel
 
     /// A messenger whose messages arrive once each, in their sender's order.
     public convenience init<Activity: GroupActivity>(session: GroupSession<Activity>) {
@@ -27,7 +28,9 @@ public final class GroupSessionMessenger: Sendable {
         deliveryMode: DeliveryMode
     ) {
         self.deliveryMode = deliveryMode
-        hub = session.core.hub(deliveryMode)
+        core = session.core
+        channel = deliveryMode == .reliable ? core.channels.reliable : core.channels.unreliable
+        channel.open()
     }
 
     // MARK: Sending
@@ -46,7 +49,8 @@ public final class GroupSessionMessenger: Sendable {
         _ value: Message,
         to participants: Participants = .all
     ) async throws {
-        try await hub.send(try Self.bytes(of: value), to: participants.recipients)
+        let (topic, payload) = try Self.bytes(of: value)
+        try await channel.send(payload, topic: topic, to: participants.recipients)
     }
 
     /// Sends bytes as they are.
@@ -56,7 +60,8 @@ public final class GroupSessionMessenger: Sendable {
     ///   - participants: Who gets it; the sender among them is left out.
     /// - Throws: `MessengerError`.
     public func send(_ value: Data, to participants: Participants = .all) async throws {
-        try await hub.send(try Self.bytes(of: value), to: participants.recipients)
+        let (topic, payload) = try Self.bytes(of: value)
+        try await channel.send(payload, topic: topic, to: participants.recipients)
     }
 
     /// Sends a value, and calls `completion` once on the main actor: with `nil` when everybody addressed
@@ -82,29 +87,26 @@ public final class GroupSessionMessenger: Sendable {
         }
     }
 
+    private typealias Encoded = (topic: UInt64, payload: [UInt8])
+
     private func enqueue(
         to participants: Participants,
         _ completion: @escaping ((any Error)?) -> Void,
-        _ bytes: () throws(MessengerError) -> [UInt8]
+        _ bytes: () throws(MessengerError) -> Encoded
     ) {
         // Called on the main actor alone, where Apple's completions run too.
         let completion = UncheckedBox(completion)
-        let done: @Sendable (MessengerError?) -> Void = { failure in
-            Task { @MainActor in completion.value(failure) }
-        }
         do throws(MessengerError) {
-            hub.enqueue(
-                try bytes(),
-                to: participants.recipients,
-                isForAll: true,
-                done: done
-            )
+            let (topic, payload) = try bytes()
+            channel.send(payload, topic: topic, to: participants.recipients) {
+                completion.value($0)
+            }
         } catch {
-            done(error)
+            Task { @MainActor in completion.value(error) }
         }
     }
 
-    private static func bytes(of value: some Encodable) throws(MessengerError) -> [UInt8] {
+    private static func bytes(of value: some Encodable) throws(MessengerError) -> Encoded {
         do {
             let hash = TypeHash.of(type(of: value))
             guard hash != TypeHash.none else {
@@ -114,7 +116,7 @@ public final class GroupSessionMessenger: Sendable {
                     path: ""
                 )
             }
-            return try checked(.value(type: hash), try MessageEncoder().encoded(value))
+            return try checked(hash, try MessageEncoder().encoded(value))
         } catch let problem as CodingProblem {
             throw .encoding(problem.reason, path: problem.path)
         } catch let error as MessengerError {
@@ -124,25 +126,41 @@ public final class GroupSessionMessenger: Sendable {
         }
     }
 
-    private static func bytes(of value: Data) throws(MessengerError) -> [UInt8] {
-        try checked(.raw(), Array(value))
+    private static func bytes(of value: Data) throws(MessengerError) -> Encoded {
+        try checked(TypeHash.data, Array(value))
     }
 
     private static func checked(
-        _ envelope: MessageEnvelope,
+        _ topic: UInt64,
         _ payload: [UInt8]
-    ) throws(MessengerError) -> [UInt8] {
+    ) throws(MessengerError) -> Encoded {
         guard payload.count <= MessageLimits.payloadBytes else {
             throw .tooLarge(size: payload.count, limit: MessageLimits.payloadBytes)
         }
-        return envelope.encode(payload)
+        return (topic, payload)
     }
 
-    /// Sends that were given as done, since a recipient had been silent for a second, and failed for it later.
+    /// The failures of sends that returned without waiting for a recipient.
     ///
-    /// A session goes on while one of its machines sleeps; who wants to know who missed what reads this.
+    /// A send continues without a recipient that is silent for a second or has not read for 30 s,
+    /// provided that another one got the message. The newest 256 failures are kept for a late reader.
     public var deliveryFailures: some AsyncSequence<MessengerError, Never> & Sendable {
-        hub.failures()
+        channel.failures
+    }
+
+    /// A message that did not decode as the type it was sent under.
+    public struct DecodingFailure: Sendable {
+        /// The sender.
+        public let source: Participant
+        /// The type that the reader asked for.
+        public let type: Any.Type
+        /// The decoder's error.
+        public let error: any Error
+    }
+
+    /// The messages that this session's readers skipped; the newest 256 are kept for a late reader.
+    public var decodingFailures: some AsyncSequence<DecodingFailure, Never> & Sendable {
+        core.decodingFailures.subscribe()
     }
 
     /// What came and nobody got, in this session and mode, since the first messenger of it was made.
@@ -151,23 +169,35 @@ public final class GroupSessionMessenger: Sendable {
         public let unclaimed: UInt64
         /// Messages that a reader of the unreliable mode was too slow for, each reader counted.
         public let overrun: UInt64
+        /// Messages that failed to decode, counted once per reader.
+        public let undecodable: UInt64
+        /// Sent messages that failed, counted once per recipient.
+        public let undelivered: UInt64
     }
 
     /// What nobody got so far.
-    public var statistics: Statistics { hub.statistics }
+    public var statistics: Statistics {
+        let (unclaimed, overrun, undecodable, undelivered) = channel.counts
+        return Statistics(
+            unclaimed: unclaimed,
+            overrun: overrun,
+            undecodable: undecodable,
+            undelivered: undelivered
+        )
+    }
 
     // MARK: Receiving
 
     /// The messages of a type, each with who sent it.
     ///
-    /// Each iteration is a subscriber of its own. What does not decode as the type is left out.
+    /// Each iteration is a subscriber of its own. What does not decode goes to ``decodingFailures``.
     public func messages<Message: Codable>(of type: Message.Type) -> Messages<Message> {
-        Messages(hub: hub, topic: .type(TypeHash.of(type)))
+        Messages(messenger: self, topic: TypeHash.of(type))
     }
 
     /// The messages that were sent as bytes, each with who sent it.
     public func messages(of type: Data.Type) -> Messages<Data> {
-        Messages(hub: hub, topic: .data)
+        Messages(messenger: self, topic: TypeHash.data)
     }
 
     /// Who sent a message.
@@ -183,18 +213,24 @@ public final class GroupSessionMessenger: Sendable {
         /// It ends with the session and does not fail.
         public typealias Failure = Never
 
-        let hub: MessageHub
-        let topic: MessageHub.Topic
+        let messenger: GroupSessionMessenger
+        let topic: UInt64
 
-        /// A subscriber: it gets what comes from now on, the first of its type also what came before.
+        /// Returns a new reader, starting at the first message of the type that no reader has taken.
         public func makeAsyncIterator() -> Iterator {
-            Iterator(inner: hub.subscribe(topic).makeAsyncIterator(), topic: topic)
+            Iterator(
+                inner: messenger.channel.subscribe(topic: topic).makeAsyncIterator(),
+                messenger: messenger,
+                topic: topic
+            )
         }
 
         /// One subscriber's messages.
         public struct Iterator: AsyncIteratorProtocol {
-            var inner: MailboxSequence<MessageHub.Inbound>.Iterator
-            let topic: MessageHub.Topic
+            var inner: MailboxSequence<Huddle.Message>.Iterator
+            let messenger: GroupSessionMessenger
+            var lastSender: ParticipantID?
+            let topic: UInt64
 
             /// The next message; `nil` when the session is over or the task is cancelled.
             public mutating func next() async -> Element? {
@@ -207,12 +243,29 @@ public final class GroupSessionMessenger: Sendable {
             /// - Returns: The next message, or `nil`.
             public mutating func next(isolation: isolated (any Actor)?) async -> Element? {
                 while let inbound = await inner.next(isolation: isolation) {
-                    let message =
-                        topic == .data
-                        ? Data(inbound.payload) as? Message
-                        : try? MessageDecoder().decode(Message.self, from: inbound.payload)
-                    guard let message else { continue }
-                    return (message, MessageContext(source: inbound.source))
+                    let context = MessageContext(source: inbound.sender)
+                    if inbound.from != lastSender {
+                        lastSender = inbound.from
+                        await messenger.core.untilPublished(inbound.from.uuid)
+                    }
+                    if topic == TypeHash.data, let data = Data(inbound.payload) as? Message {
+                        return (data, context)
+                    }
+                    do {
+                        return (
+                            try MessageDecoder().decode(Message.self, from: inbound.payload),
+                            context
+                        )
+                    } catch {
+                        messenger.channel.countUndecodable()
+                        messenger.core.decodingFailures.send(
+                            DecodingFailure(
+                                source: context.source,
+                                type: Message.self,
+                                error: error
+                            )
+                        )
+                    }
                 }
                 return nil
             }
@@ -249,7 +302,9 @@ public enum Participants: Sendable {
 /// The short names of types, found once each.
 enum TypeHash {
     /// What stands for a type without a usable name; no message carries it.
-    static let none: UInt64 = 0
+    static let none: UInt64 = 1
+    /// The topic of messages sent as bytes.
+    static let data: UInt64 = 0
 
     private static let known = Known()
 

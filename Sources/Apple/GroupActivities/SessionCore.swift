@@ -29,7 +29,6 @@ final class SessionCore: Sendable {
         var gone: [UUID] = []
         var waiters: [UInt64: Waiter] = [:]
         var nextWaiter: UInt64 = 0
-        var hubs: [DeliveryMode: MessageHub] = [:]
     }
 
     fileprivate enum Waiter {
@@ -37,7 +36,14 @@ final class SessionCore: Sendable {
         case participant(UUID, CheckedContinuation<Participant?, Never>)
     }
 
+    typealias Channels = (reliable: MessengerChannel, unreliable: MessengerChannel)
+
     let session: Session
+    let channels: Channels
+    let decodingFailures: Broadcast<GroupSessionMessenger.DecodingFailure> = Broadcast(
+        capacity: 256,
+        keepsBacklog: true
+    )
     /// The participant that this process is, or will be once it has joined.
     let local: Participant
     private let state = Mutex(State())
@@ -47,7 +53,8 @@ final class SessionCore: Sendable {
     /// Participants that are gone and still known for that.
     private static let remembered = 256
 
-    init(session: Session, local: Participant) {
+    init(session: Session, local: Participant, channels: Channels) {
+        self.channels = channels
         self.session = session
         self.local = local
     }
@@ -116,22 +123,26 @@ final class SessionCore: Sendable {
                 }
             }
         }
+        if isJoined {
+            channels.reliable.start()
+            channels.unreliable.start()
+        }
         resume(ready)
     }
 
     /// The session is over for this process.
     func invalidate(_ reason: GroupSessionError) {
-        let (waiters, hubs) = state.withLock { state -> ([Waiter], [MessageHub]) in
-            guard state.reason == nil else { return ([], []) }
+        let waiters = state.withLock { state -> [Waiter] in
+            guard state.reason == nil else { return [] }
             state.reason = reason
             state.isJoined = false
             state.participants = [:]
-            // They hold this object, and it holds them no longer than they have work.
-            defer { state.hubs = [:] }
-            return (state.take { _ in true }, Array(state.hubs.values))
+            return state.take { _ in true }
         }
         resume(waiters)
-        for hub in hubs { hub.finish() }
+        channels.reliable.finish()
+        channels.unreliable.finish()
+        decodingFailures.finish()
     }
 
     /// Whether this process takes part now.
@@ -139,19 +150,6 @@ final class SessionCore: Sendable {
 
     /// Why it is over, if it is.
     var reason: GroupSessionError? { state.withLock { $0.reason } }
-
-    /// The messages of one mode, read from the first call on.
-    func hub(_ mode: DeliveryMode) -> MessageHub {
-        let (hub, isNew, isOver) = state.withLock { state -> (MessageHub, Bool, Bool) in
-            if let hub = state.hubs[mode] { return (hub, false, false) }
-            let hub = MessageHub(core: self, mode: mode)
-            guard state.reason == nil else { return (hub, true, true) }
-            state.hubs[mode] = hub
-            return (hub, true, false)
-        }
-        if isOver { hub.finish() } else if isNew { hub.start() }
-        return hub
-    }
 
     /// Waits until this process has joined; throws if the session ends before.
     func untilJoined() async throws(MessengerError) {
@@ -171,9 +169,9 @@ final class SessionCore: Sendable {
         if reason != nil { throw .sessionInvalidated }
     }
 
-    /// The published participant of this identifier; `nil` if it stays unknown.
-    func participant(_ id: UUID) async -> Participant? {
-        await wait(
+    /// Waits briefly for a sender's join to be published, so that it precedes the sender's messages.
+    func untilPublished(_ id: UUID) async {
+        let found: Participant? = await wait(
             known: { state in
                 if let known = state.participants[id] {
                     .some(known)
@@ -186,6 +184,7 @@ final class SessionCore: Sendable {
             waiter: { .participant(id, $0) },
             giveUp: Self.patience
         )
+        if found == nil { state.withLock { if !$0.gone.contains(id) { $0.gone.append(id) } } }
     }
 
     /// What `known` finds, now or once a waiter is resumed.

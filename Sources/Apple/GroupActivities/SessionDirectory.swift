@@ -79,7 +79,17 @@ final class SessionDirectory<ActivityType: GroupActivity>: SessionOffering {
             let activity = try? ActivityPayload.decode(ActivityType.self, update.activity.payload)
         else { return }
         let box = UncheckedBox(activity)
-        let group = await GroupSession(update, local: local, activity: box, directory: self)
+        let channels: SessionCore.Channels = await (
+            MessengerChannel(update.session, mode: .reliable),
+            MessengerChannel(update.session, mode: .unreliable)
+        )
+        let group = await GroupSession(
+            update,
+            local: local,
+            channels: channels,
+            activity: box,
+            directory: self
+        )
         let offered = UncheckedBox(group)
         state.withLock { state in
             guard state.running[id] == nil else { return }

@@ -67,9 +67,12 @@ extension ControlServer {
         await waitForListeners(session)
         let own = await session.localParticipant
         let others = await session.participants.filter { $0.id != own?.id }
-        // The line is addressed to participants only, so every other member misses it.
+        // A member that is away had no chance to enter the chat. One that is present and stays out is a
+        // program without a chat, such as a player.
         let listeners: Set<NodeID> = Set(others.map(\.node))
-        let outside = await node.members.filter { !$0.isLocal && !listeners.contains($0.node) }
+        let outside = try await requireRoom().shared.participants.filter {
+            !$0.isPresent && !listeners.contains($0.node)
+        }
         record(ChatEvent(from: node.configuration.displayName, text: text, isLocal: true))
         // Who is away seldom comes back while somebody waits for the prompt.
         let patience: Duration = others.allSatisfy(\.isPresent) ? .seconds(30) : .seconds(5)
@@ -87,7 +90,7 @@ extension ControlServer {
         return ChatReceipt(
             delivered: names(others.filter { !missed.contains($0.participantID) }),
             missed: names(others.filter { missed.contains($0.participantID) })
-                + outside.map { shown($0.name, $0.node) }
+                + names(outside)
         )
     }
 
@@ -118,8 +121,7 @@ extension ControlServer {
 
     private func hear(_ messages: MailboxSequence<Message>) async {
         for await message in messages {
-            let from = await chat.session?.participants.first { $0.participantID == message.from }
-            let name = from.map { shown($0.name, $0.node) } ?? "somebody"
+            let name = shown(message.sender.name, message.sender.node)
             let text = String(decoding: message.payload, as: UTF8.self)
             record(ChatEvent(from: name, text: text, isLocal: false))
         }

@@ -52,7 +52,7 @@ struct NoticeLog {
 extension ControlServer {
     /// Shows what members of the room tell all others, as long as the node runs.
     func followNotices() async {
-        for await notice in await node.notices(of: nil) {
+        for await notice in node.notices.broadcast.subscribe() {
             if case .answer = notice.subject { continue }
             let shown = notices.keep(notice)
             onNotice(shown)

@@ -29,7 +29,8 @@ extension ControlServer {
             invites: node.openSlots.map { $0 < 10 ? "0\($0)" : "\($0)" },
             incompatible: incompatible.isEmpty ? nil : incompatible,
             faults: node.faults.isImpaired ? listFaults() : nil,
-            storeFailure: node.storeFailure
+            storeFailure: node.storeFailure,
+            messages: node.messageStatistics
         )
     }
 

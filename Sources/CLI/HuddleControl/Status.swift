@@ -1,3 +1,5 @@
+package import Huddle
+
 /// The response to `status`.
 package struct Status: Codable, Sendable {
     package struct Process: Codable, Sendable {
@@ -57,6 +59,7 @@ package struct Status: Codable, Sendable {
     package var incompatible: [Mismatch]?
     package var faults: FaultList?
     package var storeFailure: String?
+    package var messages: MessageStatistics?
 }
 
 /// An active session.

@@ -1,7 +1,7 @@
 // The datagrams of a handshake (10-security §4). Integers are little-endian, lengths exact, reserved
 // bytes zero, mac1 the last 16 bytes over all before it:
 //
-//   header  0 type | 1 version = 1 | 2 mode | 3 zero | 4 senderIndex | 8 receiverIndex | 12 zero x 4
+//   header  0 type | 1 version | 2 mode | 3 zero | 4 senderIndex | 8 receiverIndex | 12 zero x 4
 //   HELLO   16 clientNonce | 32 inviteID | 48 slot | 49 zero x 127 | 176 mac1            192 bytes
 //   RETRY   16 cookie | 32 inviteID | 48 mac                                               64 bytes
 //   HS1     16 clientNonce | 32 cookie | 48 Noise message 1 (128) | 176 mac1             192 bytes

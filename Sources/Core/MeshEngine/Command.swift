@@ -1,11 +1,8 @@
+package import MeshMessaging
 package import MeshConsensus
 package import MeshCrypto
 package import MeshSession
-package import MeshTransport
 package import MeshWire
-
-/// A number the caller gives a command, so that it knows the answer again.
-package typealias RequestID = UInt64
 
 /// What the application asks of an engine.
 package enum Command: Sendable {
@@ -37,20 +34,10 @@ package enum Command: Sendable {
     case setProfile(RequestID, MemberProfile)
     /// Wait until the local state is as fresh as `level` says. Answered by `readReady`.
     case read(RequestID, ReadLevel)
-    /// Send a message on a session's lane. Answered by `accepted` and, once all is known,
-    /// `sendOutcome`.
-    case send(RequestID, OutboundMessage)
-    /// Give up an unfinished send. Its `sendOutcome` says what had arrived by then.
-    case cancelSend(RequestID)
-    /// Stop or go on giving room to the senders of a session's reliable channel: its reader is full.
-    ///
-    /// What has been sent within their windows still arrives; then the senders wait.
-    case pauseReading(SessionID, channel: String, isPaused: Bool)
-    /// Send a message about contents to a member's node, behind all other traffic of the pair.
-    ///
-    /// One that `isPart` of a content is answered by `contentTaken` once the pair has it. Dropped if
-    /// there is no pair, or that ceases to be.
-    case sendContent(NodeID, [UInt8], isPart: Bool)
+    case messaging(MessagingCommand)
+    case attachment(AttachmentCommand)
+    /// Sends raw bytes on the attachment channel, so that a simulation can load a link.
+    case backgroundLoad([UInt8], to: NodeID)
     /// An interface came, went or changed its address, or the machine woke up.
     case networkChanged
 }
@@ -85,56 +72,4 @@ package struct RoomRecord: Sendable {
         self.name = name
         self.addresses = addresses
     }
-}
-
-/// Who should get a message.
-package enum Recipients: Hashable, Sendable {
-    /// Everybody joined in the session but the sender.
-    case all
-    /// These participants; the sender among them is left out.
-    case only([ParticipantID])
-}
-
-/// Messages on their way out of a session: mostly one, or several that are alike in all but their bytes.
-package struct OutboundMessage: Sendable {
-    package var session: SessionID
-    /// The application's channel; order holds inside one channel and priority.
-    package var channel: String
-    /// The bytes of each message, at least one; the request is answered once for all.
-    ///
-    /// Several are of the reliable lane, and neither marks nor with a receipt.
-    package var payloads: [[UInt8]]
-    package var recipients: Recipients = .all
-    package var lane: Lane = .reliable
-    /// Whether the message waits for its predecessors of the channel at the receiver.
-    package var ordered = true
-    /// How long the message is worth sending; `nil` for as long as the receiver stays.
-    package var expires: Duration?
-    package var priority: Priority = .normal
-    /// Fast lane: the stream inside the channel of which only the newest counts; 0 for none.
-    package var key: UInt64 = 0
-    /// Fast lane: the final value also arrives reliably.
-    package var latest = false
-    /// Reliable lane: somebody waits for the delivery.
-    package var acknowledgeAtOnce = false
-    /// What the message marks, if it is not the application's.
-    package var mark: StateMark?
-    /// The number by which the sender wants a receipt once the program there has read it.
-    package var receipt: UInt64?
-
-    package init(session: SessionID, channel: String, payload: [UInt8]) {
-        self.session = session
-        self.channel = channel
-        payloads = [payload]
-    }
-}
-
-/// The rank of a reliable message among others of the same link (`20-transport.md` §4.1).
-package enum Priority: Hashable, Sendable, CaseIterable {
-    /// Before the others.
-    case high
-    /// As most messages.
-    case normal
-    /// After the others.
-    case low
 }

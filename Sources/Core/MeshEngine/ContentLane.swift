@@ -20,7 +20,8 @@ struct ContentLane: Sendable {
 
     /// The nodes for which something waits, sorted.
     private var lines: [Line] = []
-    private var events: [Event] = []
+    /// One entry for each part that a connection has taken.
+    private var sent: [NodeID] = []
 
     /// The channel of contents (`20-transport.md` §2).
     static let channel: ChannelNumber = 1
@@ -70,15 +71,13 @@ struct ContentLane: Sendable {
         lines.removeAll { $0.peer == peer }
     }
 
-    var hasEvents: Bool { !events.isEmpty }
-
-    mutating func takeEvents() -> [Event] {
-        defer { events.removeAll(keepingCapacity: true) }
-        return events
+    mutating func takeSent() -> [NodeID] {
+        defer { sent = [] }
+        return sent
     }
 
     private mutating func took(_ count: Int, by peer: NodeID) {
-        events.append(.contentTaken(peer, count))
+        sent += repeatElement(peer, count: count)
     }
 
     /// Gives a message to its pair; `false` if that has no room for it now.

@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshConsensus
 import MeshCrypto
 import MeshPlayback
@@ -50,12 +51,6 @@ extension Engine {
     /// Takes what the endpoint has to tell.
     mutating func receiveEndpointEvents(now: Instant) {
         while let event = endpoint.nextEvent() {
-            if case .connection(let peer, .received(let message)) = event,
-                message.channel > ContentLane.channel
-            {
-                receive(message, from: peer, now: now)
-                continue
-            }
             switch event {
             case .connected(let connection):
                 connected(connection, now: now)
@@ -87,40 +82,14 @@ extension Engine {
             receive(message.bytes, machine: Self.consensusMachine, from: peer, now: now)
         case .received(let message) where message.channel == ContentLane.channel:
             guard link(peer) != nil, room != nil else { return }
-            events.append(.content(peer, message.bytes))
-        case .received:
-            break  // of a session, taken before
-        case .outcome(let token, let outcome):
-            lanes.ended(token, outcome, of: peer, now: now)
-            lanes.drain(peer, endpoint: &endpoint, now: now)
-        case .windowOpened(let channel):
-            if channel == ContentLane.channel {
-                return contents.drain(peer, endpoint: &endpoint, now: now)
-            }
-            lanes.drain(peer, endpoint: &endpoint, now: now)
-        case .quiet:
-            lanes.silent(peer)
-            events.append(.peer(peer, .quiet))
-        case .heard:
-            lanes.heard(peer, now: now)
-            events.append(.peer(peer, .heard))
-        case .channelOpened, .channelClosed, .endpointFrame, .closedByPeer:
-            break  // names travel with each message; the rest is the endpoint's
+            attachments.receive(message.bytes, from: peer, now: now)
+        case .windowOpened(ContentLane.channel):
+            attachments.windowOpened(peer, endpoint: &endpoint, now: now)
+        default:
+            if case .quiet = event { events.append(.peer(peer, .quiet)) }
+            if case .heard = event { events.append(.peer(peer, .heard)) }
+            messaging.receive(event, from: peer, endpoint: &endpoint, now: now)
         }
-    }
-
-    /// Takes a message of a session.
-    private mutating func receive(_ message: ReceivedMessage, from peer: NodeID, now: Instant) {
-        guard let room else { return }
-        lanes.receive(
-            message,
-            from: peer,
-            local: process,
-            room: room,
-            isTogether: isCompanion(peer),
-            endpoint: &endpoint,
-            now: now
-        )
     }
 
     /// The number of consensus in CONTROL frames (`20-transport.md` §2).
@@ -165,7 +134,7 @@ extension Engine {
             viewChanged(now: now)
         case .completed(let ticket, let result):
             guard let request = operations.answered(ticket) else { return }
-            events.append(.completed(request, committed(result)))
+            complete(request, committed(result), now: now)
         case .readReady(let ticket, let position):
             guard let request = operations.answered(ticket) else { return }
             events.append(.readReady(request, .success(position)))
@@ -189,6 +158,18 @@ extension Engine {
         }
     }
 
+    /// Passes a command's result to the session protocol that submitted it, or else to the application.
+    mutating func complete(
+        _ request: RequestID,
+        _ result: Result<Committed, SubmitFailure>,
+        now: Instant
+    ) {
+        guard !messaging.complete(request, result: try? result.get().result, now: now) else {
+            return
+        }
+        events.append(.completed(request, result))
+    }
+
     private func committed(
         _ result: Result<Completion, SubmitError>
     ) -> Result<Committed, SubmitFailure> {
@@ -207,51 +188,25 @@ extension Engine {
         guard let room = appliedRoom else { return }
         let changes = observer.observe(room)
         guard !changes.isEmpty else { return }
+        publish(changes, of: observer.seen, now: now)
         for change in changes {
-            events.append(.room(change))
             upkeep.note(
                 change,
                 grace: configuration.grace,
                 unjoined: configuration.unjoinedLifetime,
                 now: now
             )
-            if case .sessionEnded(let session, _) = change {
-                lanes.sessionEnded(session, endpoint: &endpoint, now: now)
-            }
-            if case .participantLeft(_, let participant, _) = change {
-                lanes.participantLeft(participant.id, endpoint: &endpoint, now: now)
-            }
         }
         reviewPlayback(now: now)
-        let companions = companions
-        lanes.release(
-            local: process,
-            room: room,
-            isTogether: { companions.contains($0) },
-            endpoint: &endpoint
-        )
     }
 
-    /// The connected nodes that follow the branch this node's state shows.
-    ///
-    /// Those of a view whose own entry is applied, while a live leader holds this node in it: until
-    /// then the state may be that of a branch that lost, or the others have gone on without this node.
-    var companions: [NodeID] {
-        links.filter { isCompanion($0) }.map(\.process.nodeID)
-    }
-
-    /// Whether a node is one of the ``companions``.
-    private func isCompanion(_ nodeID: NodeID) -> Bool {
-        guard let link = link(nodeID) else { return false }
-        return isCompanion(link)
-    }
-
-    private func isCompanion(_ link: Link) -> Bool {
-        inspectConsensus { consensus in
-            guard let view = consensus.view else { return false }
-            return consensus.applied.epoch >= view.epoch && consensus.isHeld
-                && view.contains(link.process)
-        } ?? false
+    /// Emits room changes after the messages that precede them, and before those they admit.
+    mutating func publish(_ changes: [RoomEvent], of room: RoomState?, now: Instant) {
+        messaging.update(room, changes: changes, process: process, now: now)
+        messaging.drainEvents { events.append(.messaging($0)) }
+        events += changes.map(Event.room)
+        messaging.apply(changes, endpoint: &endpoint)
+        attachments.update(room, changes: changes, process: process, now: now)
     }
 }
 

@@ -1,3 +1,5 @@
+import MeshContent
+import MeshMessaging
 import MeshConsensus
 import MeshCrypto
 import MeshPlayback
@@ -39,32 +41,10 @@ extension Engine {
                 return
             }
             operations.reading(ticket, request: request)
-        case .send(let request, let message):
-            guard let room else {
-                let report = SendReport(delivered: [], failures: [], refusal: .notActive)
-                events.append(.sendOutcome(request, report))
-                return
-            }
-            lanes.submit(
-                message,
-                request: request,
-                from: process,
-                room: room,
-                endpoint: &endpoint,
-                now: now
-            )
-        case .cancelSend(let request):
-            lanes.cancel(request, endpoint: &endpoint, now: now)
-        case .pauseReading(let session, let channel, let isPaused):
-            lanes.pause(
-                SessionChannelName(session: session, name: channel),
-                isPaused,
-                endpoint: &endpoint
-            )
-        case .sendContent(let peer, let bytes, let isPart):
-            guard link(peer) != nil else { return }
-            let message = ContentLane.Message(bytes: bytes, isPart: isPart)
-            contents.submit(message, to: peer, endpoint: &endpoint, now: now)
+        case .messaging(let command): messaging.handle(command, endpoint: &endpoint, now: now)
+        case .attachment(let command): attachments.handle(command, now: now)
+        case .backgroundLoad(let bytes, let peer):
+            attachments.perform(.send(peer, bytes, isPart: false), endpoint: &endpoint, now: now)
         case .networkChanged:
             discovery.hurry(now: now)
             playback.clock.restart(now: now)
@@ -92,11 +72,11 @@ extension Engine {
         } catch {
             // The limits are those every replica would apply; refusing here loses nothing.
             let result = Committed(position: consensus?.applied ?? .zero, result: .refused(error))
-            events.append(.completed(request, .success(result)))
+            complete(request, .success(result), now: now)
             return
         }
         if let failure = sequence(command, session: session, level: level, for: request, now: now) {
-            events.append(.completed(request, .failure(failure)))
+            complete(request, .failure(failure), now: now)
         }
     }
 

@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshConsensus
 import MeshPlayback
 import MeshSession

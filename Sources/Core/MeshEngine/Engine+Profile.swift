@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshCrypto
 package import MeshSession
 package import MeshWire

@@ -1,3 +1,4 @@
+import MeshMessaging
 package import MeshConsensus
 import MeshCrypto
 import MeshSession
@@ -276,12 +277,11 @@ extension Engine {
         links.removeAll { $0.process.nodeID == connection.peer }
         let position = links.firstIndex { connection.peer < $0.process.nodeID } ?? links.endIndex
         links.insert(Link(process: peer, address: connection.address, heard: now), at: position)
-        lanes.connected(connection.peer, resumed: connection.resumed, now: now)
-        contents.drop(connection.peer)
+        messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)
+        attachments.connectionChanged(connection.peer, isConnected: true, now: now)
         contacts.answered(connection.address, nodeID: connection.peer, now: now)
         consensus?.reachable(peer, now: now)
         if case .resuming = membership { consensus?.join(via: peer, now: now) }
-        lanes.drain(connection.peer, endpoint: &endpoint, now: now)
         upkeep.linksChanged(now: now)
         events.append(.peer(connection.peer, .connected(connection.address)))
     }
@@ -295,8 +295,12 @@ extension Engine {
         guard let link = link(peer), link.process.incarnation == incarnation else { return }
         links.removeAll { $0.process == link.process }
         consensus?.unreachable(link.process, now: now)
-        lanes.disconnected(peer)
-        contents.drop(peer)
+        messaging.disconnected(
+            peer,
+            reason: reason == .closed(.leaving) ? .left : .peerLost,
+            endpoint: &endpoint
+        )
+        attachments.connectionChanged(peer, isConnected: false, now: now)
         if case .closed(.leaving) = reason { contacts.forget(peer) }
         upkeep.linksChanged(now: now)
         events.append(.peer(peer, .disconnected))
@@ -375,6 +379,7 @@ extension Engine {
             membership = .leaving(request, record)
             consensus?.leave(now: now)
         case .member(let record):
+            messaging.prepareToLeave()
             membership = .leaving(request, record)
             consensus?.leave(now: now)
         }
@@ -417,6 +422,7 @@ extension Engine {
         observer = RoomObserver(seen: .empty)
         membership = .none
         upkeep = Upkeep()
+        publish([], of: nil, now: now)
         reviewPlayback(now: now)
     }
 }

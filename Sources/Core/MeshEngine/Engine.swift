@@ -1,3 +1,4 @@
+package import MeshMessaging
 package import MeshConsensus
 package import MeshCrypto
 package import MeshSession
@@ -14,14 +15,13 @@ package import MeshWire
 /// 5. send the batch, hand out the events, empty the outlets, arm the deadline, go to 1.
 ///
 /// Nothing is handled between 4 and 5. The engine has no clock, no socket and no chance of its own:
-/// the same inputs at the same instants give the same bytes. It composes four machines that do not
-/// know each other: the ``Endpoint`` (pairs and lanes), ``Consensus`` over ``RoomState`` (the room),
-/// ``Discovery`` (who is near) and ``SessionLanes`` (which message goes where).
+/// the same inputs at the same instants give the same bytes. It composes ``Endpoint`` (connections),
+/// ``Consensus`` over ``RoomState``, ``Discovery``, ``/MeshMessaging/Messaging`` and ``Attachments``.
 ///
 /// ```
 /// datagram → Discovery.receive | Endpoint.receive → Connection → control → Consensus → RoomState
-///                                                              → message → SessionLanes → event
-/// command  → Consensus.submit | SessionLanes.submit → Connection → Endpoint.poll → datagram
+///                                                              → message → Messaging → event
+/// command  → Consensus.submit | Messaging.handle → Connection → Endpoint.poll → datagram
 /// ```
 package struct Engine: ~Copyable {
     package internal(set) var configuration: EngineConfiguration
@@ -37,8 +37,9 @@ package struct Engine: ~Copyable {
     var discovery: Discovery
     var mismatches = VersionMismatches()
     var contacts = Contacts()
-    var lanes = SessionLanes()
-    var contents = ContentLane()
+    package let messaging: Messaging = Messaging()
+    package let attachments: Attachments
+    private var deferred: DeferredCommands = DeferredCommands()
     var operations = Operations()
     /// Whether this life was in a room: that takes nobody back who left it.
     var wasInRoom = false
@@ -81,6 +82,7 @@ package struct Engine: ~Copyable {
             secrets: secrets.fork(),
             now: now
         )
+        attachments = Attachments(seed: configuration.seed)
         playback = PlaybackDuties(generator: generator.stream("clock"))
         self.secrets = secrets.fork()
     }
@@ -93,7 +95,7 @@ package struct Engine: ~Copyable {
         case .timer:
             break  // `poll` runs every timer that is due
         case .command(let command):
-            perform(command, now: now)
+            if !deferred.hold(command, behind: messaging, now: now) { perform(command, now: now) }
         }
     }
 
@@ -117,7 +119,8 @@ package struct Engine: ~Copyable {
         events.drain(into: &outlets.events)
         deadline = earliest(deadline, mismatches.deadline)
         deadline = earliest(deadline, discovery.deadline(announcing: announcement))
-        deadline = earliest(deadline, lanes.deadline)
+        deadline = earliest(deadline, messaging.deadline)
+        deadline = earliest(deadline, earliest(attachments.deadline, deferred.deadline))
         // Outside a room nobody is dialed, so nothing is due.
         if let due = contacts.deadline, membership.record != nil {
             deadline = earliest(deadline, due)
@@ -132,16 +135,6 @@ package struct Engine: ~Copyable {
         if inspectConsensus({ $0.isDue(at: now) }) == true {
             tellHeard()
             consensus?.advance(to: now)
-        }
-        if let due = lanes.deadline, due <= now {
-            let companions = companions
-            lanes.advance(
-                to: now,
-                local: process,
-                room: room,
-                isTogether: { companions.contains($0) },
-                endpoint: &endpoint
-            )
         }
         advanceMembership(to: now)
         advanceUpkeep(to: now)
@@ -172,11 +165,26 @@ package struct Engine: ~Copyable {
             deadline = consensus?.poll(into: &consensusOutput)
             let hasOutput = !consensusOutput.messages.isEmpty || !consensusOutput.events.isEmpty
             if hasOutput { takeConsensusOutput(now: now) }
-            lanes.events.drain(into: &events)
-            if contents.hasEvents { events.append(contentsOf: contents.takeEvents()) }
-            guard endpoint.hasEvents || hasOutput else { break }
+            let hasCommands: Bool = pollSessions(now: now)
+            guard endpoint.hasEvents || hasOutput || hasCommands else { break }
         }
         return deadline
+    }
+
+    /// Polls messaging and attachments, and returns whether that gave consensus new commands.
+    private mutating func pollSessions(now: Instant) -> Bool {
+        var hasCommands: Bool = false
+        for (request, command, session) in messaging.poll(endpoint: &endpoint, now: now) {
+            perform(.submit(request, command, session: session, level: .majority), now: now)
+            hasCommands = true
+        }
+        while let command = deferred.takeReady(behind: messaging, now: now) {
+            perform(command, now: now)
+            hasCommands = true
+        }
+        messaging.drainEvents { events.append(.messaging($0)) }
+        attachments.poll(endpoint: &endpoint, now: now, into: &events)
+        return hasCommands
     }
 
     private mutating func takeConsensusOutput(now: Instant) {
@@ -208,11 +216,4 @@ struct Link: Hashable, Sendable {
     var address: SocketAddress
     /// When consensus was last told that something came.
     var heard: Instant
-}
-
-/// The earlier of two deadlines, either of which may be missing.
-func earliest(_ left: Instant?, _ right: Instant?) -> Instant? {
-    guard let left else { return right }
-    guard let right else { return left }
-    return min(left, right)
 }

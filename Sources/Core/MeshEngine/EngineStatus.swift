@@ -1,3 +1,4 @@
+package import MeshMessaging
 package import MeshConsensus
 package import MeshTransport
 package import MeshWire
@@ -17,7 +18,7 @@ package struct EngineStatus: Sendable {
     package var versionMismatches: [VersionMismatch]
     package var openInvites: Int
     package var endpoint: EndpointStatistics
-    package var lanes: LaneStatistics
+    package var messages: MessagingStatistics
     package var discovery: DiscoveryStatistics
     package var consensus: ConsensusStatistics?
 }
@@ -66,7 +67,7 @@ extension Engine {
             versionMismatches: mismatches.recent,
             openInvites: endpoint.openInvites.count,
             endpoint: endpoint.statistics,
-            lanes: lanes.statistics,
+            messages: messaging.statistics,
             discovery: discovery.statistics,
             consensus: inspectConsensus { $0.statistics }
         )

@@ -1,3 +1,4 @@
+package import MeshMessaging
 package import MeshConsensus
 package import MeshPlayback
 package import MeshSession
@@ -39,20 +40,8 @@ package enum Event: Sendable {
     /// The local state is fresh enough to be read, or why not.
     case readReady(RequestID, Result<Position, SubmitFailure>)
 
-    /// A message stands in the window of every addressed connection whose node answers.
-    case accepted(RequestID)
-    /// A message has arrived at every addressed node that answers; `sendOutcome` waits for the others.
-    case settledInPart(RequestID)
-    /// All that will be known about a message is known.
-    case sendOutcome(RequestID, SendReport)
-    /// A message for a session of this node.
-    case message(InboundMessage)
-
-    /// A message about contents of a node.
-    case content(NodeID, [UInt8])
-    /// A pair has taken this many more parts of contents that it was to send.
-    case contentTaken(NodeID, Int)
-
+    case messaging(MessagingEvent)
+    case attachment(AttachmentEvent)
     /// A pair with a node changed.
     case peer(NodeID, PeerChange)
     /// The first packet of another protocol version arrived; emitted once per version.
@@ -124,86 +113,6 @@ package enum SubmitFailure: Error, Hashable, Sendable {
     case notJoined
     /// The consensus refused it.
     case refused(SubmitError)
-}
-
-/// What became of a reliable message, for each addressed participant.
-package struct SendReport: Hashable, Sendable {
-    package var delivered: [ParticipantID]
-    /// Those that did not get it and why, in the order they were addressed.
-    package var failures: [Failure]
-    /// Why nothing was sent at all, if so.
-    package var refusal: SendFailure?
-
-    package struct Failure: Hashable, Sendable {
-        package var participant: ParticipantID
-        package var reason: SendFailure
-    }
-}
-
-/// Why one participant did not get a message.
-package enum SendFailure: Hashable, Sendable {
-    /// It is not joined in the session.
-    case notActive
-    /// It left before the message was acknowledged.
-    case left
-    /// Its node was out of reach for longer than the grace.
-    case peerLost
-    /// The message's time ran out.
-    case expired
-    /// The sender gave it up.
-    case cancelled
-    /// The message is larger than its lane takes; nothing was sent.
-    case tooLarge(size: Int, limit: Int)
-    /// Too much is queued for it already; nothing was sent.
-    case backlogFull
-    /// The pair with its node has all the channels it can have; nothing was sent.
-    case tooManyChannels(limit: Int)
-}
-
-/// Messages that came on a session's lane, as an ``OutboundMessage`` has them.
-package struct InboundMessage: Sendable {
-    package var session: SessionID
-    package var from: ParticipantID
-    package var channel: String
-    package var lane: Lane
-    /// The stream inside a fast channel; 0 for none.
-    package var key: UInt64
-    /// The bytes of each message, at least one; several are neither marks nor with a receipt.
-    package var payloads: [[UInt8]]
-    /// The sender's number of the channel and priority, which keep their order.
-    package var stream: ChannelNumber
-    /// What the message marks, if it is not the application's.
-    package var mark: StateMark?
-    /// The number by which its sender wants a receipt once the program here has read it.
-    package var receipt: UInt64?
-
-    package init(
-        session: SessionID,
-        from: ParticipantID,
-        channel: String,
-        lane: Lane,
-        key: UInt64,
-        payloads: [[UInt8]],
-        stream: ChannelNumber,
-        mark: StateMark?,
-        receipt: UInt64? = nil
-    ) {
-        self.session = session
-        self.from = from
-        self.channel = channel
-        self.lane = lane
-        self.key = key
-        self.payloads = payloads
-        self.stream = stream
-        self.mark = mark
-        self.receipt = receipt
-    }
-
-    /// The bytes of the first message, which is the only one of a mark or of one with a receipt.
-    package var payload: [UInt8] { payloads.first ?? [] }
-
-    /// The bytes of all messages.
-    package var byteCount: Int { payloads.reduce(0) { $0 + $1.count } }
 }
 
 /// What changed about the pair with a node.

@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshCrypto
 import MeshTransport
 import MeshWire

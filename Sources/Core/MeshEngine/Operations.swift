@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshConsensus
 import MeshWire
 

@@ -63,7 +63,9 @@ where Endpoint: Hashable & Comparable & Sendable & CustomStringConvertible {
         return deliveries
     }
 
-    /// Submits a datagram without allocating. `deliveries` must be empty.
+    /// Submits a datagram without allocating.
+    ///
+    /// `deliveries` must be empty.
     mutating func submit(
         byteCount: Int,
         from: Endpoint,

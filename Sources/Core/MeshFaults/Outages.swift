@@ -1,6 +1,8 @@
 import MeshWire
 
-/// Periods in which a link drops everything. Unlike burst loss, they depend on time, not on traffic.
+/// Periods in which a link drops everything.
+///
+/// Unlike burst loss, they depend on time, not on traffic.
 package struct Outages: Hashable, Sendable {
     /// The percentage of time that a link is down, below 100.
     package var percent: Int

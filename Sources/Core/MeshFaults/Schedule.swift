@@ -12,7 +12,9 @@ package struct Schedule<Action> {
     private var ties: SeededGenerator?
     private var ordinal: UInt64 = 0
 
-    /// Simultaneous actions are shuffled by `ties`. Without it, they keep their insertion order.
+    /// Simultaneous actions are shuffled by `ties`.
+    ///
+    /// Without it, they keep their insertion order.
     package init(start: Instant = .zero, ties: SeededGenerator? = nil) {
         now = start
         self.ties = ties

@@ -1,6 +1,8 @@
 public import MeshWire
 
-/// Numbered nodes on faulty links, in virtual time. The same seed and calls give the same events.
+/// Numbered nodes on faulty links, in virtual time.
+///
+/// The same seed and calls give the same events.
 ///
 /// The owner defines `Event`, so that its timers share one ``schedule`` with the datagrams.
 @usableFromInline
@@ -12,7 +14,9 @@ package struct VirtualNetwork<Event> {
 
     private var deliveries: [Delivery] = []
 
-    /// If `isOrdered`, simultaneous events keep their order. Otherwise the seed shuffles them.
+    /// If `isOrdered`, simultaneous events keep their order.
+    ///
+    /// Otherwise the seed shuffles them.
     package init(seed: UInt64, start: Instant = .zero, isOrdered: Bool = false) {
         let generator: SeededGenerator = SeededGenerator(seed: seed)
         var links: SeededGenerator = generator.stream("network")

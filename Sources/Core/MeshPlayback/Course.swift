@@ -1,4 +1,4 @@
-package import MeshTimeline
+import MeshTimeline
 import MeshWire
 
 /// A timeline as one player has to follow it: positions of its own copy at instants of its own clock.

@@ -1,3 +1,4 @@
+import MeshTimeline
 import MeshWire
 
 /// Tells from the positions that a player reports how far it is off, and when that calls for something

@@ -1,5 +1,5 @@
+import MeshWire
 package import MeshTimeline
-package import MeshWire
 
 /// Whether two people have the same film on (`50-journal-and-playback.md` B10).
 package enum ItemMatch: String, Hashable, Sendable {

@@ -27,7 +27,7 @@
 //   0x40 acknowledgeConflict   subject u8 · text key
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
 
-package import MeshTimeline
+import MeshTimeline
 package import MeshWire
 
 /// Why a type and a payload are no command of this version.

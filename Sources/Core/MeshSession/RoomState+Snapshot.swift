@@ -18,6 +18,7 @@
 //                          lost: side …          side: present u8 (· content) · author 16 · version
 //   unlisted u32
 
+import MeshTimeline
 package import MeshWire
 
 extension RoomState {

@@ -87,7 +87,7 @@ extension Frame {
             guard let trafficClass = TrafficClass(rawValue: try reader.read()) else {
                 throw .invalid(at: place)
             }
-            let name = try reader.readBlob(limit: Limits.channelNameBytes)
+            let name = try reader.readBlob(limit: Limits.streamHeaderBytes)
             return .channelOpen(channel: channel, class: trafficClass, name: name)
         case Kind.channelClose:
             let channel = try reader.readVariable()

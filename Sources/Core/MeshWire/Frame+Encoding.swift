@@ -102,7 +102,7 @@ extension Frame {
                 buffer.append(variable: point.next)
             }
         case .channelOpen(let channel, let trafficClass, let name):
-            precondition(name.count <= Limits.channelNameBytes, "a channel's name is short")
+            precondition(name.count <= Limits.streamHeaderBytes, "a channel's name is short")
             buffer.append(Kind.channelOpen)
             buffer.append(variable: channel)
             buffer.append(trafficClass.rawValue)

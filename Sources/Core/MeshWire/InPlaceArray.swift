@@ -4,7 +4,7 @@
 /// For large elements, such as channels and packets in flight, that costs more than what is done with them.
 /// Like an array's, an index outside of it traps.
 @usableFromInline
-package struct InPlaceArray<Element: Sendable>: Sendable {
+package struct InPlaceArray<Element> {
     @usableFromInline var elements: [Element]
 
     @inlinable
@@ -64,3 +64,5 @@ extension InPlaceArray: RandomAccessCollection, MutableCollection, RangeReplacea
     @discardableResult
     package mutating func remove(at index: Int) -> Element { elements.remove(at: index) }
 }
+
+extension InPlaceArray: Sendable where Element: Sendable {}

@@ -115,3 +115,11 @@ extension Duration {
         Double(wholeNanoseconds) / 1_000_000
     }
 }
+
+/// The earlier of two deadlines, either of which may be missing.
+@inlinable
+package func earliest(_ left: Instant?, _ right: Instant?) -> Instant? {
+    guard let left else { return right }
+    guard let right else { return left }
+    return min(left, right)
+}

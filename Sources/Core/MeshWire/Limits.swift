@@ -10,6 +10,8 @@ public enum Limits {
     public static let channels = 1024
     /// Bytes of a channel's name (`20-transport.md` §2).
     public static let channelNameBytes = 255
+    /// Bytes of a transport channel's name, which also identifies the sender and the recipient.
+    package static let streamHeaderBytes: Int = 320
     /// Bytes of the smallest datagram every path must carry (RFC 9000 §14).
     public static let datagramFloorBytes = 1200
     /// Bytes of the largest datagram, a UDP payload over loopback.

@@ -3,10 +3,10 @@
 /// It may have a bound in elements and one in bytes, which ``appendIfFits(_:byteCount:)`` keeps.
 /// No index traps: beyond the end there is `nil`. Elements are read and changed where they stand.
 @usableFromInline
-package struct Queue<Element: Sendable>: Sendable {
+package struct Queue<Element> {
     /// An element, until it leaves, and the bytes it counts for.
     @usableFromInline
-    struct Slot: Sendable {
+    struct Slot {
         @usableFromInline var element: Element?
         @usableFromInline var byteCount: Int
 
@@ -176,3 +176,6 @@ package struct Queue<Element: Sendable>: Sendable {
         return low
     }
 }
+
+extension Queue: Sendable where Element: Sendable {}
+extension Queue.Slot: Sendable where Element: Sendable {}

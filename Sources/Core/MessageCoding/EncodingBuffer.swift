@@ -19,7 +19,8 @@ final class EncodingBuffer {
         if let leaf = leaf(value) { return builder.append(leaf) }
         let mark = builder.mark
         do {
-            try value.encode(to: ValueEncoder(buffer: self, slot: builder.push(in: slot)))
+            let encoder = ValueEncoder(buffer: self, slot: try builder.push(in: slot))
+            if try !encoder.encodeNumbers(value) { try value.encode(to: encoder) }
             builder.close()
         } catch {
             builder.undoEntry(of: slot, mark: mark)

@@ -30,6 +30,7 @@ extension ValueDecoder: SingleValueDecodingContainer {
 
     func decode<T: Decodable>(_: T.Type) throws -> T {
         if let value: T = try leaf() { return value }
+        if let value: T = decodeNumbers() { return value }
         return try T(from: self)
     }
 

@@ -1,5 +1,7 @@
 import HuddleTesting
 import MeshEngine
+import MeshMessaging
+import MeshTransport
 import MeshSession
 import MeshWire
 import Synchronization
@@ -35,8 +37,14 @@ struct StateFailureTests {
             let state = try #require(await party.tallies[3].state)
             #expect(state.from?.participantID == party.tallies[1].own, "seed \(seed)")
             #expect(state.bytes != nil)
-            // The second may lack what only the others heard of the one that crashed.
-            #expect(await party.tallies[3].lines == party.tallies[1].lines, "seed \(seed)")
+            // The newcomer may have read messages of the crashed lead that the provider never got.
+            let crashed = party.tallies[0].own
+            var lines = await (provider: party.tallies[1].lines, newcomer: party.tallies[3].lines)
+            if state.incomplete.contains(where: { $0.participantID == crashed }) {
+                #expect(lines.newcomer[crashed]?.count ?? 0 >= lines.provider[crashed]?.count ?? 0)
+                lines.newcomer[crashed] = lines.provider[crashed]
+            }
+            #expect(lines.newcomer == lines.provider, "seed \(seed)")
             #expect(await party.tallies[1].lines[party.tallies[2].own]?.count == 100)
             #expect(await party.tallies[3].faults == [])
         }
@@ -113,43 +121,24 @@ struct StateFailureTests {
         #expect(state.incomplete == [])
     }
 
-    @Test("marks and states that nobody asked for are dropped and counted")
+    @Test("state messages that nobody asked for are dropped and counted")
     func hostile() async throws {
         let party = try await Tallies(seed: 2, incumbents: 3)
-        let (victim, liar) = (party.participants[0].node, party.participants[2].node)
         let position = Position(epoch: .zero, index: 1)
         let future = Position(epoch: Epoch(counter: 1 << 40, proposer: 1), index: 1)
-        func lie(_ channel: String, _ payload: [UInt8], _ position: Position) async throws {
-            try await party.participants[2].run {
-                var message = OutboundMessage(
-                    session: party.session,
-                    channel: channel,
-                    payload: payload
-                )
-                message.mark = StateMark(position: position, stream: 3)
-                try await liar.send(message, confirm: .accepted)
-            }
-            await party.simulation.advance(by: .milliseconds(100))
+        for payload in [
+            StateMessage(position, .cut(StateCut())).encoded,
+            StateMessage(position, .answer(.bytes([9]), incomplete: [])).encoded,
+            StateMessage(future, .flushed).encoded, [9, 9],
+        ] {
+            try await party.forge(payload, by: 2)
         }
-        try await lie("a", [], position)
-        try await lie("a", [1, 2], position)
-        try await lie(StateNote.channel, StateNote.streams(2).encoded, position)
-        try await lie(StateNote.channel, StateNote.busy.encoded, position)
-        try await lie(StateNote.channel, StateNote.state([9], incomplete: []).encoded, position)
-        try await lie(StateNote.channel, [9, 9], position)
-        let counts = await victim.stateStatistics(of: party.session)
-        #expect(counts.refused == 4)
-        #expect(counts.malformed == 2)
-        // A mark of a request that never comes holds up its sender alone, for two seconds.
-        try await lie("a", [], future)
         try await party.send(2, [4], every: .milliseconds(1))
-        try await party.send(1, [6], every: .milliseconds(1))
-        await party.simulation.advance(by: .milliseconds(500))
-        #expect(await party.tallies[0].lines[party.tallies[1].own]?.sum == 6)
-        await party.simulation.advance(by: .seconds(3))
-        try await party.send(2, [5], every: .milliseconds(1))
         try await party.simulation.settle(within: .seconds(5))
-        #expect(await party.tallies[0].lines[party.tallies[2].own]?.sum ?? 0 >= 5)
+        let counts = await party.participants[0].node.messageStatistics
+        #expect(counts.refused == 2)
+        #expect(counts.malformed == 1)
+        #expect(await party.tallies[0].lines[party.tallies[2].own]?.sum == 4)
         #expect(await party.tallies[0].faults == [])
     }
 
@@ -166,32 +155,34 @@ struct StateFailureTests {
         }
         let (newcomer, node) = (party.tallies[3].session, party.participants[3].node)
         let now = party
+        let before = await node.applied
         async let state = now.participants[3].run { try await newcomer.state() }
         while !begun.withLock({ $0 }) { await party.simulation.advance(by: .milliseconds(5)) }
-        var asked: Position?
-        while asked == nil {
-            await party.simulation.advance(by: .milliseconds(5))
-            asked = await node.askedPosition(of: party.session)
-        }
-        let position = try #require(asked)
-        let liar = party.participants[2].node
-        try await party.participants[2].run {
-            var message = OutboundMessage(
-                session: now.session,
-                channel: StateNote.channel,
-                payload: StateNote.state([66], incomplete: []).encoded
-            )
-            message.mark = StateMark(position: position, stream: 0)
-            try await liar.send(message, confirm: .accepted)
-        }
+        while await node.applied == before { await party.simulation.advance(by: .milliseconds(5)) }
+        let position = await node.applied
+        try #require(position.index == before.index + 1, "the request is the only new entry")
+        try await party.forge(
+            StateMessage(position, .answer(.bytes([66]), incomplete: [])).encoded,
+            by: 2
+        )
         #expect(try await state.bytes == [7])
-        #expect(await node.stateStatistics(of: party.session).refused == 1)
+        #expect(await node.messageStatistics.refused == 1)
+    }
+}
+
+extension Tallies {
+    /// Broadcasts bytes on the state transfer protocol's channel.
+    fileprivate func forge(_ payload: [UInt8], by index: Int) async throws {
+        let node = participants[index].node
+        let message = OutboundMessage(
+            session: session,
+            channel: Channel(kind: .state),
+            payloads: [payload]
+        )
+        try await participants[index].run { try await node.send(message, until: .accepted) }
     }
 }
 
 extension Node {
-    /// The place of the request that this node made last.
-    fileprivate func askedPosition(of session: SessionID) -> Position? {
-        hubs[session]?.state.exchange.asked?.request.position
-    }
+    fileprivate var applied: Position { engine.status.applied ?? .zero }
 }

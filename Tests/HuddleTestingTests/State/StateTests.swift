@@ -1,5 +1,6 @@
 import HuddleTesting
 import MeshEngine
+import MeshMessaging
 import MeshWire
 import Testing
 
@@ -137,7 +138,7 @@ struct StateTests {
 
     @Test("G20: the newcomers' state and later messages are the incumbents' state, under 5 % loss")
     func newcomers() async throws {
-        var total = StateStatistics()
+        var covered: UInt64 = 0
         for seed in 1...Self.seeds {
             var draws = SeededGenerator(seed: seed)
             var party = try await Tallies(seed: seed, incumbents: 3)
@@ -181,20 +182,20 @@ struct StateTests {
                 try await party.compare("seed \(seed), round \(round)")
                 for index in 0...5 {
                     let node = party.participants[index].node
-                    let counts = await node.stateStatistics(of: party.session)
-                    #expect(counts.refused == 0 && counts.malformed == 0, "seed \(seed): \(counts)")
-                    total.held += counts.held
-                    total.dropped += counts.dropped
+                    let counts = await node.messagingCounts
+                    #expect(counts.malformed == 0, "seed \(seed): \(counts)")
+                    if round == 10 { covered += counts.covered }
                 }
             }
         }
         // The requests came while others sent.
-        #expect(total.held > 10 * Self.seeds)
-        #expect(total.dropped > 2 * Self.seeds)
+        #expect(covered > 2 * Self.seeds)
     }
 }
 
 extension Node {
+    fileprivate var messagingCounts: MessagingStatistics { engine.messaging.statistics }
+
     /// The pairs of this node that are up.
     fileprivate var pairs: Int { engine.status.links.count }
 }

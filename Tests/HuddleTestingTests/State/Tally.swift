@@ -40,6 +40,7 @@ actor Tally {
     /// Reads and provides.
     func begin() async {
         await session.provideState { await self.encoded }
+        readers.append(Task { await countFailures() })
         for channel in Self.channels {
             let messages = await session.messages(on: channel)
             readers.append(Task { for await message in messages { self.apply(message) } })
@@ -59,22 +60,14 @@ actor Tally {
             lines[own, default: Line()].add(number)
             let count = lines[own]?.count ?? 0
             let channel = Self.channels[number % Self.channels.count]
-            await begin(Self.encode(count, number), on: channel)
+            try? await session.send(Self.encode(count, number), on: channel, confirm: .accepted)
             try? await clock.sleep(for: pause)
         }
     }
 
-    /// Sends, and keeps in mind who was out of reach: that is told, and no fault of a state.
-    private func begin(_ payload: [UInt8], on channel: String) async {
-        guard let sent = try? await session.beginSend(payload, on: channel, to: .all) else {
-            return
-        }
-        Task {
-            do {
-                try await sent.outcome(inPart: {})
-            } catch MessengerError.notDelivered(let failures) {
-                unreached += failures.values.count { $0 == .unreachable }
-            } catch {}
+    private func countFailures() async {
+        for await case .notDelivered(let failures) in await session.deliveryFailures {
+            unreached += failures.values.count { $0 == .unreachable }
         }
     }
 

@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshWire
 
 /// A session's attachments: bytes that all participants share, also those who come later.
@@ -10,25 +11,38 @@ public struct Journal: Sendable {
     let session: SessionID
     let node: Node
 
+    var operations: JournalOperations { JournalOperations(session: session) }
+
     /// Metadata of at most this many bytes stand in the log; it is there with the entry.
     public static let shortMetadataBytes = 1024
     /// The most metadata that an attachment has, 256 KiB.
     public static let metadataBytes = 256 << 10
 
     /// From now on this node keeps what stands in the journal, for others and for later.
-    public func keep() async { await node.useJournal(of: session) }
+    public func keep() async { await node.handle(.attachment(.keep(session))) }
 
     /// All attachments, at once and at each change, in the order of the room's log.
     ///
     /// Also the changes of this node itself. Ends with this node's part in the session. A reader more than
     /// 64 changes behind loses the oldest.
     public var attachments: MailboxSequence<[Attachment]> {
-        get async { await node.attachments(of: session) }
+        get async {
+            await keep()
+            return await node.withHub(of: session) { hub, _ in
+                hub.participation.attachments.subscribe(
+                    startingWith: hub.end == nil ? [hub.attachments] : []
+                )
+            }
+        }
     }
 
     /// What changes from now on; a reader more than 4,096 changes behind loses the oldest.
     public var changes: MailboxSequence<JournalChange> {
-        get async { await node.journalChanges(of: session) }
+        get async {
+            await keep()
+            return await node.withHub(of: session) { hub, _ in hub.participation.journal.subscribe()
+            }
+        }
     }
 
     /// Adds an attachment: reads and hashes the source, then puts an entry into the room's log.
@@ -53,11 +67,14 @@ public struct Journal: Sendable {
         type: String = "",
         metadata: [UInt8] = []
     ) -> Upload {
-        Transfer(node: node, content: { $0.content }) { [session, node] reporter in
-            await node.upload(
-                UploadRequest(source: source, name: name, type: type, metadata: metadata),
-                to: session,
-                reporter
+        Transfer(journal: self, content: { $0.content }) { reporter throws(JournalError) in
+            try await operations.add(
+                source,
+                name: name,
+                type: type,
+                metadata: metadata,
+                reporter: reporter,
+                on: node
             )
         }
     }
@@ -67,13 +84,12 @@ public struct Journal: Sendable {
     /// Throws `noHolder` after 30 s in which nobody in reach had any of them, `removed`, `badManifest`,
     /// `noSpace`, `unreadable`, `sessionInvalidated`, `cancelled`.
     public func load(_ attachment: Attachment) -> Download {
-        Transfer(node: node, content: { $0.id }) { [session, node] reporter in
-            await node.load(
+        Transfer(journal: self, content: { $0.id }) { reporter throws(JournalError) in
+            try await operations.load(
                 attachment.content,
-                size: attachment.size,
-                of: attachment.id,
-                in: session,
-                reporter
+                of: attachment,
+                reporter: reporter,
+                on: node
             )
         }
     }
@@ -83,14 +99,12 @@ public struct Journal: Sendable {
     /// Throws as ``load(_:)`` does.
     public func metadata(of attachment: Attachment) async throws(JournalError) -> [UInt8] {
         guard attachment.metadataContent != .zero else { return attachment.metadata }
-        let loaded = await node.load(
+        let content = try await operations.load(
             attachment.metadataContent,
-            size: nil,
-            of: attachment.id,
-            in: session,
-            TransferReporter()
+            of: attachment,
+            reporter: nil,
+            on: node
         )
-        let content = try loaded.get()
         return try content.read(Int(content.size))
     }
 
@@ -99,7 +113,7 @@ public struct Journal: Sendable {
     /// Throws `sessionInvalidated`, `tooFast`, `cancelled`, and `refused` unless ``Session/Options/mayRemove``
     /// lets this node.
     public func remove(_ attachment: Attachment) async throws(JournalError) {
-        try await node.remove(attachment.id, from: session)
+        try await operations.remove(attachment.id, on: node)
     }
 }
 

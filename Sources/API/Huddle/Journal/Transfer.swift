@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshNet
 import MeshWire
 import Synchronization
@@ -40,22 +41,23 @@ public struct Transfer<Value: Sendable>: AsyncSequence, Sendable {
 
     let updates: MailboxSequence<TransferProgress>
     let task: Task<Result<Value, JournalError>, Never>
-    let node: Node
+    let journal: Journal
     let content: @Sendable (Value) -> ContentID
 
     init(
-        node: Node,
+        journal: Journal,
         content: @escaping @Sendable (Value) -> ContentID,
-        _ body: @escaping @Sendable (TransferReporter) async -> Result<Value, JournalError>
+        _ body: @escaping @Sendable (TransferReporter) async throws(JournalError) -> Value
     ) {
         let reporter = TransferReporter()
         updates = reporter.mailbox.makeSequence()
-        self.node = node
+        self.journal = journal
         self.content = content
         task = Task {
-            let result = await body(reporter)
-            reporter.finish()
-            return result
+            defer { reporter.finish() }
+            do throws(JournalError) { return .success(try await body(reporter)) } catch {
+                return .failure(error)
+            }
         }
     }
 
@@ -74,7 +76,9 @@ public struct Transfer<Value: Sendable>: AsyncSequence, Sendable {
     /// Throws what the transfer throws, `removed` if the attachment goes meanwhile, and `cancelled`.
     public func heldElsewhere(by count: Int = 1) async throws(JournalError) {
         let value = try await value
-        try await node.waitForHolders(of: content(value), count: count)
+        try await journal.operations.wait(on: journal.node) {
+            .awaitHolders($0, content(value), count: count)
+        }
     }
 
     /// How far it is, from now on; for one reader, as every mailbox.

@@ -1,3 +1,5 @@
+import MeshMessaging
+import MeshEngine
 import MeshSession
 import MeshWire
 
@@ -18,12 +20,14 @@ public struct Arbiter: Sendable {
     public static let moveLimit = SessionLog.entryLimit
     /// The most bytes of the reason for a refusal, UTF-8; a longer one is cut.
     public static let reasonLimit = SessionLimits.noteBytes
-    /// The most moves of this node that may wait for their answers.
-    static let waitingLimit = 64
-
     /// Who decides now; `nil` in a session without a lead, or if this node knows no such session.
     public var participant: Participant? {
-        get async { await node.arbiter(of: session) }
+        get async {
+            guard let state = await node.state(of: session),
+                let arbiter = state.arbiter.flatMap(state.participant)
+            else { return nil }
+            return await node.participant(arbiter)
+        }
     }
 
     /// Registers how this program decides moves while it is the one to decide.
@@ -35,7 +39,10 @@ public struct Arbiter: Sendable {
     /// - Parameter body: Answers a move; it replaces the one before, and `nil` ends that. Without one moves
     ///   wait for it.
     public func decide(_ body: (@Sendable (Move) async -> MoveDecision)?) async {
-        await node.decideMoves(in: session, with: body)
+        await node.withHub(of: session) { hub, node in
+            hub.participation.decider = body
+            Self.decideNext(in: session, on: node)
+        }
     }
 
     /// Proposes a move, and returns the entry that accepts it.
@@ -53,8 +60,73 @@ public struct Arbiter: Sendable {
         _ move: [UInt8],
         within timeout: Duration = .seconds(20)
     ) async throws(ArbiterError) -> LogEntry {
-        try await node.propose(move, in: session, within: timeout)
+        guard move.count <= Self.moveLimit else {
+            throw .tooLarge(size: move.count, limit: Self.moveLimit)
+        }
+        return try await propose(move, within: timeout, on: node)
     }
+
+    private func propose(
+        _ move: [UInt8],
+        within timeout: Duration,
+        on node: isolated Node
+    ) async throws(ArbiterError) -> LogEntry {
+        let request: RequestID = node.takeRequest()
+        let event: Event? = await node.perform(as: request, within: timeout) {
+            .messaging(.propose($0, session, move))
+        }
+        guard case .messaging(.moveAnswered(_, let result)) = event else {
+            node.handle(.messaging(.cancel(request)))
+            throw node.isStopped ? .failed(.stopped) : Task.isCancelled ? .cancelled : .timedOut
+        }
+        switch result {
+        case .success(let record): return LogEntry(record)
+        case .failure(.refused(let note)):
+            throw .refused(SafeText.clean(note, toBytes: Self.reasonLimit))
+        case .failure(.noArbiter): throw .noArbiter
+        case .failure(.timedOut): throw .timedOut
+        case .failure(.notJoined): throw .failed(.notJoined)
+        case .failure(.ended): throw .failed(.participationEnded)
+        case .failure(.tooManyPending(let limit)):
+            throw .failed(HuddleError(.tooFast, "too many pending moves: the limit is \(limit)"))
+        }
+    }
+
+    /// Runs the application's closure for the pending move, once its log readers have caught up.
+    static func decideNext(in session: SessionID, on node: isolated Node) {
+        let own: SessionHub.Participation = node.registry[session].participation
+        let retry: @Sendable () -> Void = { [weak weakNode = node as Node] in
+            if let weakNode { Task { await decideNext(in: session, on: weakNode) } }
+        }
+        guard !own.isDeciding, let decider = own.decider,
+            let proposal = node.engine.messaging.pendingMove(in: session),
+            own.log.subscribers.allSatisfy({ $0.isDrained(otherwise: retry) })
+        else { return }
+        own.isDeciding = true
+        let move = Move(from: node.participant(proposal.sender), payload: proposal.payload)
+        Task {
+            let decision: MoveDecision = await run(decider, on: move)
+            let request: RequestID = node.takeRequest()
+            node.registry[session].participation.isDeciding = false
+            node.handle(
+                .messaging(
+                    .decide(
+                        request,
+                        session,
+                        proposal.move,
+                        decision.command(for: proposal.move, number: request)
+                    )
+                )
+            )
+        }
+    }
+
+    /// Keeps the application's closure off the node's thread.
+    @concurrent
+    private static func run(
+        _ decider: @Sendable (Move) async -> MoveDecision,
+        on move: Move
+    ) async -> MoveDecision { await decider(move) }
 }
 
 /// A move that waits for an answer.
@@ -110,4 +182,21 @@ extension ArbiterError: CustomStringConvertible {
 extension Session {
     /// The lead of the session, who decides moves.
     public var arbiter: Arbiter { Arbiter(session: id, node: node) }
+}
+
+extension MoveDecision {
+    fileprivate func command(for move: MoveID, number: UInt64) -> RoomCommand {
+        switch self {
+        case .accept(let result) where result.count > Arbiter.moveLimit:
+            .refuseMove(
+                move,
+                note: "the result is too large: \(result.count) bytes, the limit is "
+                    + "\(Arbiter.moveLimit)"
+            )
+        case .accept(let result):
+            .append(LogDraft(number: number, answers: move, payload: result))
+        case .refuse(let reason):
+            .refuseMove(move, note: SafeText.clean(reason, toBytes: Arbiter.reasonLimit))
+        }
+    }
 }

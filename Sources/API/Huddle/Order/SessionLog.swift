@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshSession
 public import MeshWire
 
@@ -29,12 +30,44 @@ public struct SessionLog: Sendable {
     ///   `cancelled`, after which it may still get its place.
     @discardableResult
     public func append(_ payload: [UInt8]) async throws(HuddleError) -> LogEntry {
-        try await node.append(payload, in: session)
+        try await append(payload, on: node)
+    }
+
+    private func append(
+        _ payload: [UInt8],
+        on node: isolated Node
+    ) async throws(HuddleError) -> LogEntry {
+        guard !node.isStopped else { throw .stopped }
+        let hub: SessionHub = node.registry[session]
+        guard let local = hub.participation.local else { throw .notJoined }
+        let id = LogEntry.ID(author: local.participantID, number: node.takeRequest())
+        let command: RoomCommand = .append(LogDraft(number: id.number, payload: payload))
+        do { try command.validate() } catch { throw HuddleError(error) }
+        guard hub.participation.pendingEntries.count < Self.pendingLimit else {
+            throw HuddleError(
+                .tooFast,
+                "too many pending log entries: the limit is \(Self.pendingLimit)",
+                hint: "wait for pending appends to complete before appending more"
+            )
+        }
+        hub.participation.pendingEntries.append((id, payload))
+        hub.participation.log.send(.pending(id, payload: payload))
+        do throws(HuddleError) {
+            let result: CommandResult = try await node.submit(command, session: session).result
+            guard case .appended(let index, _) = result else {
+                throw HuddleError(.refused, "unexpected response from the room: \(result)")
+            }
+            return LogEntry(id: id, index: index, payload: payload, mover: nil)
+        } catch {
+            // After these errors the entry may still be committed.
+            if ![.timedOut, .cancelled, .stopped].contains(error.kind) { hub.rollBack([id]) }
+            throw error
+        }
     }
 
     /// The newest entries, as this node knows them, oldest first.
     public var entries: [LogEntry] {
-        get async { await node.logEntries(of: session) }
+        get async { await node.state(of: session)?.log.entries.map(LogEntry.init) ?? [] }
     }
 
     /// The entries that are kept, then what changes, in the order of the sequence.
@@ -43,7 +76,14 @@ public struct SessionLog: Sendable {
     /// ``LogEntry/index``, as does who was away for longer than the entries are kept. Ends with this
     /// node's part in the session.
     public func changes() async -> MailboxSequence<LogChange> {
-        await node.logChanges(of: session)
+        await node.withHub(of: session) { hub, node in
+            let confirmed: [LogChange] =
+                node.state(of: session)?.log.entries.map { .confirmed(LogEntry($0)) } ?? []
+            let pending: [LogChange] = hub.participation.pendingEntries.map {
+                .pending($0, payload: $1)
+            }
+            return hub.participation.log.subscribe(startingWith: confirmed + pending)
+        }
     }
 }
 

@@ -14,5 +14,5 @@ extension PlaybackPort {
 }
 
 extension Node {
-    fileprivate var roomID: RoomID? { record?.secret.room }
+    fileprivate var roomID: RoomID? { storage.record?.secret.room }
 }

@@ -1,3 +1,7 @@
+import MeshSession
+import MeshNet
+import MeshEngine
+import MeshConsensus
 package import MeshPlayback
 package import MeshTimeline
 package import MeshWire
@@ -16,7 +20,9 @@ package struct PlaybackPort: Sendable {
     /// Who reads slowly gets the newest only. Begins once this node is a participant and ends with its part in the
     /// session.
     package func views() async -> MailboxSequence<PlaybackView> {
-        await node.playbackViews(of: session)
+        await node.withHub(of: session) { hub, node in
+            hub.participation.playback.subscribe(startingWith: view(on: node).map { [$0] } ?? [])
+        }
     }
 
     /// The session's clock beside this node's own, from any thread; `nil` until enough is known of it.
@@ -37,11 +43,73 @@ package struct PlaybackPort: Sendable {
         basedOn position: Position? = nil,
         at instant: SessionInstant? = nil
     ) async throws(HuddleError) {
-        try await node.play(intent, basedOn: position, at: instant, in: session)
+        try await play(intent, basedOn: position, at: instant, on: node)
+    }
+
+    private func play(
+        _ intent: PlaybackOperation.Intent,
+        basedOn position: Position?,
+        at instant: SessionInstant?,
+        on node: isolated Node
+    ) async throws(HuddleError) {
+        guard !node.isStopped else { throw .stopped }
+        var instant = instant
+        // Until something is on there is no clock, and nothing that needs one.
+        if instant == nil {
+            instant =
+                intent.isTimeless
+                ? node.sharedClock.withLock { $0 }?.session(at: node.loop.now)
+                : try await sessionInstant(on: node)
+        }
+        let operation = PlaybackOperation(
+            at: instant ?? SessionInstant(nanoseconds: 0),
+            basedOn: position ?? node.engine.inspectConsensus { $0.applied } ?? .zero,
+            intent
+        )
+        _ = try await node.submit(.playback(operation), session: session)
+    }
+
+    /// The session's clock, as soon as it is known.
+    private func sessionInstant(on node: isolated Node) async throws(HuddleError) -> SessionInstant
+    {
+        for _ in 0..<100 {
+            if let clock = node.sharedClock.withLock({ $0 }) {
+                return clock.session(at: node.loop.now)
+            }
+            await node.loop.sleep(for: .milliseconds(50))
+        }
+        throw HuddleError(
+            .timedOut,
+            "cannot synchronize the session clock: the room's leader is not responding",
+            hint: "run 'huddle status' to see which members are reachable"
+        )
+    }
+
+    func view(on node: isolated Node) -> PlaybackView? {
+        guard let found = node.engine.room?.session(session),
+            let own = found.participant(of: node.engine.process)
+        else { return nil }
+        return PlaybackView(
+            state: found.playback,
+            position: node.engine.inspectConsensus { $0.applied } ?? .zero,
+            participant: own.id,
+            present: found.participants.filter(\.isPresent).map(\.id),
+            isLead: found.steward == own.id
+        )
     }
 }
 
 extension Session {
     /// What is played in the session.
     package var playback: PlaybackPort { PlaybackPort(session: id, node: node) }
+}
+
+extension PlaybackOperation.Intent {
+    /// Whether it may be said before anybody knows the time.
+    fileprivate var isTimeless: Bool {
+        switch self {
+        case .item, .ready, .rules, .enqueue, .dequeue: true
+        default: false
+        }
+    }
 }

@@ -1,7 +1,7 @@
+import MeshWire
 package import Huddle
 package import MeshPlayback
 package import MeshTimeline
-package import MeshWire
 import Synchronization
 
 /// Joins a coordinator to a session: what it wants goes into the room's log, what the log says comes back to it.

@@ -1,8 +1,8 @@
+import MeshTimeline
 import Foundation
 import Huddle
 package import MeshNet
 package import MeshPlayback
-package import MeshTimeline
 package import MeshWire
 
 /// A real player: mpv, driven over its JSON IPC (`50-journal-and-playback.md` B7).

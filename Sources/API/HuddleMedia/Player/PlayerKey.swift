@@ -1,4 +1,4 @@
-package import MeshTimeline
+import MeshTimeline
 import MeshWire
 
 /// What a person asked for by a key, in the player's window or in a terminal: an intent, not a guess from what

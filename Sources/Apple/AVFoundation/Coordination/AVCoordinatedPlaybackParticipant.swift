@@ -1,3 +1,4 @@
+import MeshTimeline
 public import Foundation
 import Huddle
 import MeshPlayback

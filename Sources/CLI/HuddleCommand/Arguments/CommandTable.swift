@@ -226,7 +226,8 @@ let commandTable: [CommandSpecification] = [
             "With TEXT, sends the message and reports who received it. It waits up to 30 s, "
                 + "or 5 s if a member is away. Without TEXT, prints incoming messages and sends "
                 + "each line you type, until Ctrl-D or Ctrl-C. Exits with status 4 if any "
-                + "member of the room missed a message."
+                + "member missed a message. A program that is present but has no chat, such as a "
+                + "player, does not count."
         ],
         examples: ["huddle chat 'dinner is ready'"],
         operandCount: 0...1,

@@ -27,7 +27,7 @@ final class WatchInput: Sendable {
     private static func readKeys(into mailbox: Mailbox<WatchWish>) {
         var keys = TerminalKeys()
         while let bytes = readSome(0), !bytes.isEmpty {
-            mailbox.send(contentsOf: keys.read(bytes))
+            for wish in keys.read(bytes) { mailbox.send(wish) }
         }
     }
 

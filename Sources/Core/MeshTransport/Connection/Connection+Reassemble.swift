@@ -1,4 +1,4 @@
-package import MeshWire
+import MeshWire
 
 /// The receiver's half of the reliable lane.
 extension Connection {
@@ -219,29 +219,14 @@ extension Connection {
 
     // MARK: Room
 
-    /// While held, the bytes delivered on the peer's channel are not given back to the peer, which
-    /// so is made to wait; other channels go on.
-    package mutating func hold(_ number: ChannelNumber, _ isHeld: Bool) {
-        guard let index = incoming.index(of: number) else { return }
-        incoming[index].isHeld = isHeld
-        guard !isHeld else { return }
-        incoming[index].window.released += UInt64(incoming[index].owed)
-        incoming[index].owed = 0
-        offerWindow(index)
-    }
-
     /// The layer above took `count` bytes of a channel.
     mutating func release(_ count: Int, of number: ChannelNumber) {
         guard life == .open else { return }
         receiveWindow.released += UInt64(count)
         offerWindowAll()
         guard let index = incoming.index(of: number) else { return }
-        if incoming[index].isHeld {
-            incoming[index].owed += count
-        } else {
-            incoming[index].window.released += UInt64(count)
-            offerWindow(index)
-        }
+        incoming[index].window.released += UInt64(count)
+        offerWindow(index)
     }
 
     /// The sender gave up a message of which `count` bytes had come or left.

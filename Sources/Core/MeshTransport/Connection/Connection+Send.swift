@@ -5,14 +5,14 @@ extension Connection {
 
     /// Opens a channel of ours and answers with its number.
     ///
-    /// Throws `.channelLimit` beyond 1,024 channels or for a name above 255 bytes, `.closed` after
+    /// Throws `.channelLimit` beyond 1,024 channels or for a name above 320 bytes, `.closed` after
     /// the end.
     package mutating func openChannel(
         name: [UInt8],
         class trafficClass: TrafficClass
     ) throws(SendError) -> ChannelNumber {
         guard life == .open else { throw .closed }
-        guard outgoing.count < Limits.channels, name.count <= Limits.channelNameBytes else {
+        guard outgoing.count < Limits.channels, name.count <= Limits.streamHeaderBytes else {
             throw .channelLimit
         }
         let number = nextChannel
@@ -104,7 +104,9 @@ extension Connection {
             outgoing[index].hasRefused = true
             throw .wouldBlock
         }
-        if queuedCost > 0, queuedCost + message.cost > configuration.connectionQueueBytes {
+        if queuedCost > 0, queuedCost + message.cost > configuration.connectionQueueBytes,
+            outgoing[index].trafficClass != .control
+        {
             outgoing[index].hasRefused = true
             hasRefused = true
             throw .wouldBlock

@@ -111,9 +111,6 @@ struct IncomingChannel: NumberedChannel {
     /// No sequence at or above this one comes.
     var final: UInt64?
     var window: ReceiveWindow
-    var isHeld = false
-    /// Bytes delivered while held.
-    var owed = 0
     /// The newest sequence delivered of each key of the fast lane.
     var fastNewest: [UInt64: UInt64] = [:]
     var fastOrder = Queue<UInt64>()

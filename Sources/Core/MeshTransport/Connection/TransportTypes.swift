@@ -84,7 +84,7 @@ package enum SendError: Error, Hashable, Sendable {
     case wouldBlock
     /// The channel or the connection is closed, or the channel was never opened.
     case closed
-    /// 1,024 channels are open, or the name has more than 255 bytes.
+    /// 1,024 channels are open, or the name has more than 320 bytes.
     case channelLimit
 }
 

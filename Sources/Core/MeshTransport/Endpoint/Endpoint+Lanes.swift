@@ -91,9 +91,4 @@ extension Endpoint {
     package mutating func sendControl(machine: UInt8, _ bytes: [UInt8], to peer: NodeID) -> Bool {
         connected(peer)?.connection.sendControl(machine: machine, bytes) ?? false
     }
-
-    /// While held, delivered bytes of the peer's channel are not given back to the peer.
-    package mutating func hold(_ channel: ChannelNumber, of peer: NodeID, _ isHeld: Bool) {
-        connected(peer)?.connection.hold(channel, isHeld)
-    }
 }

@@ -1,0 +1,137 @@
+import MeshMessaging
+import MeshCrypto
+import MeshEngine
+import MeshSession
+public import MeshWire
+
+// Notices travel in the shared session, which every node of the room is in, so that the node of
+// `huddle up` shows them too (`40-groupactivities.md` §8).
+
+extension Session {
+    /// What participants tell everybody that they did, from now on; ends with the session.
+    ///
+    /// At most five a second of each sender. A reader more than 256 notices behind loses the oldest.
+    public var notices: MailboxSequence<Notice> {
+        get async { await node.withHub(of: id) { hub, _ in hub.observers.notices.subscribe() } }
+    }
+
+    /// Tells all nodes of the room that a participant did something in this session.
+    ///
+    /// Returns when the notice is on its way.
+    ///
+    /// - Parameters:
+    ///   - text: What was done, as in "paused the film"; at most 1,024 bytes.
+    ///   - participant: Who did it; `nil` for this node's own participant.
+    /// - Throws: `MessengerError`: `tooLarge`, or `sessionInvalidated` unless this node is in the session.
+    public func notify(
+        _ text: String,
+        by participant: ParticipantID? = nil
+    ) async throws(MessengerError) {
+        guard let own = await localParticipant else { throw .sessionInvalidated }
+        try await node.notices.post(
+            .event(session: id, by: participant ?? own.participantID),
+            text,
+            on: node
+        )
+    }
+}
+
+extension Room {
+    /// Every notice of the room from now on; ends with the node.
+    ///
+    /// At most five a second of each sender. A reader more than 256 notices behind loses the oldest.
+    public func notices() async -> MailboxSequence<Notice> {
+        node.notices.broadcast.subscribe()
+    }
+
+    /// Answers an invitation; whoever sent it is told, and nobody else.
+    ///
+    /// Does nothing for a notice that is none. Throws ``MessengerError``: an empty `notDelivered` if the sender
+    /// is not in the room any more.
+    public func answer(
+        _ notice: Notice,
+        accepting isAccepted: Bool
+    ) async throws(MessengerError) {
+        guard case .invitation(let id, _) = notice.subject else { return }
+        try await node.notices.post(
+            .answer(id, isAccepted: isAccepted),
+            "",
+            to: notice.sender,
+            on: node
+        )
+    }
+}
+
+/// Sends notices in the room's shared session, and passes received ones to their subscribers.
+package struct NoticeRouter: Sendable {
+    /// All notices of the room.
+    package let broadcast: Broadcast<Notice> = Broadcast(capacity: 256)
+
+    /// Sends a notice to every node of the room, or to one.
+    package func post(
+        _ subject: Notice.Subject,
+        _ text: String,
+        to target: NodeID? = nil,
+        on node: isolated Node
+    ) async throws(MessengerError) {
+        guard text.utf8.count <= Notice.textLimit else {
+            throw .tooLarge(size: text.utf8.count, limit: Notice.textLimit)
+        }
+        let shared: Session
+        do {
+            shared = try await node.standingSession(Node.sharedSessionName)
+        } catch {
+            throw .sessionInvalidated
+        }
+        var recipients = MessageRecipients.all
+        if let target {
+            let chosen = node.participants(of: shared.id).filter { $0.node == target }
+            // Whoever has left cannot be named as a participant any more.
+            guard !chosen.isEmpty else { throw .notDelivered([:]) }
+            recipients = .only(Set(chosen.map(\.participantID)))
+        }
+        var message = OutboundMessage(
+            session: shared.id,
+            channel: Channel(kind: .notice),
+            payloads: [NoticeBody(subject: subject, text: text).bytes]
+        )
+        message.recipients = recipients.inner
+        // Who is out of reach for so long has no use for it any more.
+        message.expires = .seconds(10)
+        try await node.send(message, until: .accepted)
+    }
+
+    /// Publishes a received notice, unless it is of a kind that this version does not know.
+    func show(_ payload: [UInt8], from sender: Participant, on node: isolated Node) {
+        guard let body = try? NoticeBody(payload) else { return }
+        let notice = Notice(
+            sender: sender.node,
+            who: doer(body.subject, sender, on: node),
+            subject: body.subject,
+            text: body.text
+        )
+        broadcast.send(notice)
+        guard case .event(let session, _) = body.subject else { return }
+        node.registry.hubs.first { $0.id == session }?.observers.notices.send(notice)
+    }
+
+    /// Who did it; where that is somebody else than the sender, both are named.
+    private func doer(
+        _ subject: Notice.Subject,
+        _ sender: Participant,
+        on node: isolated Node
+    ) -> String {
+        let name = named(sender)
+        guard case .event(let session, let participant) = subject,
+            let doer = node.participants(of: session).first(where: {
+                $0.participantID == participant
+            }),
+            doer.node != sender.node
+        else { return name }
+        return "\(named(doer)) (reported by \(name))"
+    }
+
+    private func named(_ participant: Participant) -> String {
+        participant.name.isEmpty ? participant.node.shortFingerprint : participant.name
+    }
+}

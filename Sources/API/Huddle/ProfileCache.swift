@@ -1,0 +1,26 @@
+import MeshEngine
+import MeshSession
+import MeshWire
+
+/// The members' profiles with verified signatures, kept for a while after a member leaves.
+struct ProfileCache {
+    typealias Verified = (profile: Profile, person: PersonKey?)
+
+    private var entries: [(process: ProcessID, signed: MemberProfile, verified: Verified)] = []
+
+    mutating func profile(of process: ProcessID, in engine: borrowing Engine) -> Verified {
+        let index: Int? = entries.firstIndex { $0.process == process }
+        let member: RoomMember? = engine.room?.member(process)
+        if let index, member == nil || member?.profile == entries[index].signed {
+            return entries[index].verified
+        }
+        guard let member else { return (Profile(), nil) }
+        let signed: MemberProfile? = engine.verifiedProfile(of: member)
+        let verified: Verified = (
+            signed.map { Profile($0) } ?? Profile(), signed?.person.map { PersonKey($0.key) }
+        )
+        if let index { entries.remove(at: index) }
+        entries = entries.suffix(2 * SessionLimits.members) + [(process, member.profile, verified)]
+        return verified
+    }
+}

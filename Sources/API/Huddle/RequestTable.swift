@@ -1,0 +1,43 @@
+import MeshEngine
+import MeshMessaging
+
+/// The requests that the engine has not answered yet.
+struct RequestTable {
+    enum Waiter {
+        case task(CheckedContinuation<Event?, Never>)
+        case send(SendTracker)
+    }
+
+    private var waiters: [RequestID: Waiter] = [:]
+
+    /// The numbers of commands and of sends that the application is waiting for.
+    var counts: (commands: Int, sends: Int) {
+        waiters.values.reduce(into: (0, 0)) { counts, waiter in
+            switch waiter {
+            case .task: counts.0 += 1
+            case .send(let tracker): counts.1 += tracker.isAwaited ? 1 : 0
+            }
+        }
+    }
+
+    subscript(request: RequestID) -> Waiter? {
+        get { waiters[request] }
+        set { waiters[request] = newValue }
+    }
+
+    /// Passes an event to the request's waiter; `nil` ends the wait without an answer.
+    mutating func answer(_ request: RequestID, with event: Event?) {
+        guard let index = waiters.index(forKey: request) else { return }
+        switch (waiters.values[index], event) {
+        case (.task(let continuation), _): continuation.resume(returning: event)
+        case (.send(let tracker), .messaging(let event)):
+            guard tracker.handle(event) else { return }
+        case (.send(let tracker), _): _ = tracker.handle(nil)
+        }
+        waiters.remove(at: index)
+    }
+
+    mutating func abandonAll() {
+        for request in waiters.keys.sorted() { answer(request, with: nil) }
+    }
+}

@@ -1,0 +1,75 @@
+/// The consumer's end of a queue.
+@usableFromInline
+protocol ElementSource<Element>: AnyObject, Sendable {
+    associatedtype Element: Sendable
+
+    /// Returns the next element without waiting; the previous one counts as consumed.
+    func pop() -> Element?
+    /// Returns more of the available elements, to go with the one just popped.
+    func popRest() -> [Element]
+    /// Resumes with `true` when `pop` is worth retrying, and with `false` at the end or if cancelled.
+    func suspend(_ continuation: CheckedContinuation<Bool, Never>)
+    /// Resumes the suspended consumers.
+    func interrupt()
+    /// Counts the elements already returned as consumed.
+    func endIteration()
+}
+
+/// An asynchronous sequence of messages or events, for one consumer.
+///
+/// If several tasks iterate it at once, each element goes to exactly one of them. A cancelled wait
+/// returns `nil`. After cancellation or `break`, the next iterator gets the remaining elements.
+public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
+    /// The sequence never throws.
+    public typealias Failure = Never
+
+    let source: any ElementSource<Element>
+
+    /// Returns an iterator that continues where the previous one stopped.
+    public func makeAsyncIterator() -> Iterator { Iterator(iteration: Iteration(source)) }
+
+    /// Returns the elements one at a time or in batches.
+    public struct Iterator: AsyncIteratorProtocol {
+        @usableFromInline let iteration: Iteration<Element>
+
+        /// Returns the next element, or `nil` at the end or when the task is cancelled.
+        @inlinable
+        public mutating func next() async -> Element? { await next(isolation: #isolation) }
+
+        /// Returns the next element or `nil`, without leaving the caller's isolation.
+        @inlinable
+        public mutating func next(isolation: isolated (any Actor)?) async -> Element? {
+            repeat {
+                if let element = iteration.source.pop() { return element }
+            } while await iteration.wait(isolation: isolation)
+            return nil
+        }
+
+        /// Returns at least one element, or `nil` at the end or when the task is cancelled.
+        public mutating func nextBatch(
+            isolation: isolated (any Actor)? = #isolation
+        ) async -> [Element]? {
+            guard let first = await next(isolation: isolation) else { return nil }
+            return [first] + iteration.source.popRest()
+        }
+    }
+}
+
+/// Tells a source when its iterator is released.
+@usableFromInline
+final class Iteration<Element: Sendable> {
+    @usableFromInline let source: any ElementSource<Element>
+
+    init(_ source: any ElementSource<Element>) { self.source = source }
+
+    deinit { source.endIteration() }
+
+    @usableFromInline
+    func wait(isolation: isolated (any Actor)?) async -> Bool {
+        await withTaskCancellationHandler {
+            await withCheckedContinuation(isolation: isolation) { source.suspend($0) }
+        } onCancel: { [source] in
+            source.interrupt()
+        }
+    }
+}

@@ -1,0 +1,157 @@
+import MeshWire
+package import MeshSession
+
+/// A move that awaits the local arbiter's decision.
+package struct Proposal: Sendable {
+    package let move: MoveID
+    package let sender: Participant
+    package let payload: [UInt8]
+}
+
+/// Sends proposals to the current arbiter, and commits this participant's decisions.
+///
+/// The log accepts one answer per move, so a proposal can safely be resent to each new arbiter.
+final class Arbitration {
+    private struct Decision {
+        let request: RequestID
+        let move: MoveID
+        let command: RoomCommand
+        var needsSubmission: Bool = true
+    }
+
+    private static let pendingLimit: Int = 64
+    private static let retryInterval: Duration = .milliseconds(250)
+
+    private(set) var deadline: Instant?
+    private let port: SessionPort
+    /// The local proposals; only the first is in progress.
+    private var outgoing: [(request: RequestID, payload: [UInt8])] = []
+    private var attempt: (request: RequestID, arbiter: ParticipantID, send: Send?)?
+    /// At most one proposal per participant, in order of arrival.
+    private var incoming: [Proposal] = []
+    private var decision: Decision?
+    private var announced: MoveID?
+
+    init(_ port: SessionPort) { self.port = port }
+
+    var isActive: Bool {
+        deadline != nil || !outgoing.isEmpty || !incoming.isEmpty || decision != nil
+    }
+
+    var pendingMove: Proposal? {
+        decision == nil && !incoming.isEmpty && port.state?.arbiter == port.local
+            ? incoming.first : nil
+    }
+
+    func propose(_ payload: [UInt8], request: RequestID) {
+        guard outgoing.count < Self.pendingLimit else {
+            return port.emit(
+                .moveAnswered(request, .failure(.tooManyPending(limit: Self.pendingLimit)))
+            )
+        }
+        outgoing.append((request, payload))
+    }
+
+    func cancel(_ request: RequestID) { outgoing.removeAll { $0.request == request } }
+
+    func receive(_ bytes: [UInt8], from sender: Participant) throws(WireError) {
+        var reader = ByteReader(bytes.raw)
+        let move = MoveID(participant: sender.id, number: try reader.read())
+        guard reader.remaining <= Limits.valueBytes else { throw .invalid(at: reader.offset) }
+        enqueue(
+            Proposal(move: move, sender: sender, payload: try reader.readBytes(reader.remaining))
+        )
+    }
+
+    func decide(_ move: MoveID, with command: RoomCommand, request: RequestID) {
+        decision = Decision(request: request, move: move, command: command)
+        (deadline, announced) = (port.now, nil)
+    }
+
+    /// Takes the log's response to a decision; a refusal is final, and any other failure is retried.
+    func complete(_ request: RequestID, result: CommandResult?) -> Bool {
+        guard let move = decision?.move, decision?.request == request else { return false }
+        decision?.needsSubmission = result == nil
+        if case .refused(let refusal) = result {
+            // After a change of arbiter the move stays queued, in case the role comes back.
+            if case .notLead = refusal {} else { incoming.removeAll { $0.move == move } }
+            (decision, announced) = (nil, nil)
+        }
+        return true
+    }
+
+    func answer(_ move: MoveID, _ result: Result<LogRecord, ProtocolFailure>) {
+        guard move.participant == port.local, outgoing.first?.request == move.number else { return }
+        port.emit(.moveAnswered(outgoing.removeFirst().request, result))
+    }
+
+    func advance() {
+        guard isActive, let state = port.state else { return }
+        let mayRetry: Bool = deadline.map { $0 <= port.now } ?? true
+        if mayRetry, attempt?.send?.report.failures.isEmpty == false { attempt = nil }
+        sendProposal(in: state)
+        func isOpen(_ move: MoveID) -> Bool {
+            state.participant(move.participant) != nil && !state.isDecided(move)
+        }
+        incoming.removeAll { !isOpen($0.move) }
+        if let move = decision?.move, !isOpen(move) || state.arbiter != port.local {
+            decision = nil
+        }
+        if mayRetry, let pending = decision, pending.needsSubmission {
+            decision?.needsSubmission = false
+            port.submit(pending.command, as: pending.request)
+        }
+        if pendingMove?.move != announced {
+            announced = pendingMove?.move
+            if announced != nil { port.emit(.moveReady(port.session)) }
+        }
+        if mayRetry {
+            deadline = outgoing.isEmpty && decision == nil ? nil : port.now + Self.retryInterval
+        }
+    }
+
+    func end() {
+        for (request, _) in outgoing { port.emit(.moveAnswered(request, .failure(.ended))) }
+    }
+
+    private func sendProposal(in state: RoomSession) {
+        while let (request, payload) = outgoing.first {
+            let move = MoveID(participant: port.local, number: request)
+            if state.isDecided(move) {
+                // A snapshot of the room skipped the event that carried the answer.
+                let record: LogRecord? = state.log.entries.last { $0.draft.answers == move }
+                answer(move, record.map { .success($0) } ?? .failure(.refused("")))
+                continue
+            }
+            if state.leadMode == .none {
+                answer(move, .failure(.noArbiter))
+                continue
+            }
+            guard let arbiter = state.arbiter,
+                attempt?.request != request || attempt?.arbiter != arbiter
+            else { return }
+            attempt = (request, arbiter, nil)
+            if arbiter == port.local, let own = state.participant(arbiter) {
+                return enqueue(Proposal(move: move, sender: own, payload: payload))
+            }
+            var writer = ByteWriter(capacity: payload.count + 8)
+            writer.write(request)
+            writer.write(payload)
+            attempt?.send = port.outbox.send(
+                writer.bytes,
+                kind: .move,
+                to: arbiter,
+                in: port.session
+            )
+        }
+    }
+
+    private func enqueue(_ proposal: Proposal) {
+        incoming.removeAll {
+            $0.sender.id == proposal.sender.id && $0.move.number < proposal.move.number
+        }
+        if !incoming.contains(where: { $0.sender.id == proposal.sender.id }) {
+            incoming.append(proposal)
+        }
+    }
+}

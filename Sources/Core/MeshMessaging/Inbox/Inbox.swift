@@ -1,0 +1,177 @@
+import MeshSession
+import MeshTransport
+import MeshWire
+
+/// Admits or refuses incoming streams, and grants credit as their messages are consumed.
+///
+/// A message waits in its stream while a join is missing from the log or a snapshot is being made.
+/// An acknowledged message is never discarded here.
+final class Inbox {
+    private let context: Context
+    /// Ordered by ID, so that a stream is drained before the one that replaced it.
+    private var streams: [IncomingStream] = []
+    private var nextID: UInt64 = 0
+    private var channels: [SessionID: [Channel: IncomingStream.ChannelState]] = [:]
+    private var unacknowledged: [IncomingStream] = []
+    /// When the delayed acknowledgments are due.
+    private(set) var deadline: Instant?
+
+    private static let acknowledgmentDelay: Duration = .milliseconds(20)
+
+    init(_ context: Context) { self.context = context }
+
+    /// The streams that have messages waiting.
+    var backlogged: [IncomingStream] { streams.filter { !$0.queue.isEmpty } }
+
+    /// Whether readers have consumed everything that was passed to them.
+    func isDrained(_ session: SessionID) -> Bool {
+        streams.allSatisfy { $0.header.session != session || $0.buffered == $0.queue.byteCount }
+    }
+
+    /// Queues a message and returns its stream, or `nil` if the message is refused.
+    func receive(_ message: ReceivedMessage, from peer: Peer) throws(WireError) -> IncomingStream? {
+        let entry = try IncomingStream.Entry(message)
+        let stream: IncomingStream =
+            if let known = peer.incoming[message.channel] { known } else {
+                try open(message, from: peer)
+            }
+        guard message.lane == .reliable || !stream.isReliable else { throw .invalid(at: 0) }
+        // Admitted fast and protocol messages are consumed at once, so they need no space.
+        let isStored: Bool =
+            stream.sender == nil || stream.isReliable && stream.header.flow.channel.isForApplication
+        if isStored,
+            (stream.channel?.buffered ?? stream.buffered) + entry.cost > FlowControl.channelLimit
+                || context.statistics.bufferedBytes + entry.cost > FlowControl.nodeLimit
+        {
+            close(stream, refusing: .inboxFull)
+        }
+        guard stream.peer != nil else {
+            context.statistics.refused += UInt64(entry.payloads.count)
+            return nil
+        }
+        while !stream.isReliable, stream.sender == nil, stream.buffered > FlowControl.initialWindow
+        {
+            stream.dropFirst()
+        }
+        stream.append(entry)
+        schedule(stream, isUrgent: entry.envelope.flags.contains(.awaited))
+        return stream
+    }
+
+    /// Returns credit to the sender, and sends the receipt if it asked for one.
+    @discardableResult
+    func release(_ release: Release) -> StreamHeader? {
+        guard let index = index(of: release.stream) else { return nil }
+        let stream: IncomingStream = streams[index]
+        stream.release(release.cost)
+        let wantsReceipt: Bool = release.envelope.flags.contains(.receipt)
+        if wantsReceipt { stream.send(release.isRead ? .read : .unread, release.envelope.sequence) }
+        schedule(stream, isUrgent: wantsReceipt || stream.owesCredit)
+        if stream.isFinished { streams.remove(at: index) }
+        return stream.header
+    }
+
+    /// Opens a channel's full window, and tells its senders that readers are making progress.
+    func noteReading(_ channel: Channel, in session: SessionID) {
+        guard context.roster.room?.participants(of: session) != nil,
+            let state = state(of: channel, in: session)
+        else { return }
+        state.hasReader = true
+        for stream in streams where stream.channel === state && stream.buffered > 0 {
+            schedule(stream, isUrgent: true)
+        }
+    }
+
+    func close(_ stream: IncomingStream, refusing reason: Acknowledgment.Kind? = nil) {
+        stream.close(refusing: reason)
+        if reason != nil { expedite() }
+        if stream.isFinished, let index = index(of: stream.id) { streams.remove(at: index) }
+    }
+
+    /// Checks all open streams against the roster.
+    func review() {
+        for stream in streams where stream.peer != nil { review(stream) }
+        // order: filtering does not depend on it
+        channels = channels.filter { context.roster.room?.participants(of: $0.key) != nil }
+    }
+
+    /// Makes the delayed acknowledgments due.
+    func expedite() { deadline = context.now }
+
+    /// Queues the acknowledgments that are due, and returns whether there may be any.
+    func acknowledge() -> Bool {
+        guard let due = deadline, due <= context.now else { return false }
+        for stream in unacknowledged { stream.acknowledge() }
+        unacknowledged.removeAll(keepingCapacity: true)
+        deadline = nil
+        return true
+    }
+
+    private func open(
+        _ message: ReceivedMessage,
+        from peer: Peer
+    ) throws(WireError) -> IncomingStream {
+        nextID += 1
+        let stream = IncomingStream(
+            id: nextID,
+            header: try StreamHeader(decoding: message.name),
+            number: message.channel,
+            peer: peer,
+            context: context
+        )
+        peer.incoming[message.channel] = stream
+        streams.append(stream)
+        review(stream)
+        return stream
+    }
+
+    private func review(_ stream: IncomingStream) {
+        let header: StreamHeader = stream.header
+        let isRecipient: Bool = context.roster.local(in: header.session)?.id == header.target
+        if isRecipient, let sender = context.roster.sender(header.flow.source, in: header.session) {
+            guard sender.process == stream.process else {
+                return close(stream, refusing: .senderUnknown)
+            }
+            guard stream.sender == nil else { return }
+            guard let channel = state(of: header.flow.channel, in: header.session) else {
+                return close(stream, refusing: .tooManyChannels)
+            }
+            stream.admit(from: sender, to: channel)
+            return schedule(stream, isUrgent: true)
+        }
+        let missing: ParticipantID = isRecipient ? header.flow.source : header.target
+        // The local log may be any time behind, so it is the sender that gives up on a missing join.
+        guard stream.sender != nil || context.roster.hasLeft(missing, header.session) else {
+            return
+        }
+        close(stream, refusing: isRecipient ? .senderUnknown : .recipientLeft)
+    }
+
+    private func state(of channel: Channel, in session: SessionID) -> IncomingStream.ChannelState? {
+        if let known = channels[session]?[channel] { return known }
+        let state = IncomingStream.ChannelState()
+        guard channel.isForApplication else { return state }
+        guard channels[session]?.count ?? 0 < FlowControl.channelsPerSession else { return nil }
+        channels[session, default: [:]][channel] = state
+        return state
+    }
+
+    private func schedule(_ stream: IncomingStream, isUrgent: Bool) {
+        guard stream.isReliable, stream.sender != nil else { return }
+        if !stream.needsAcknowledgment { unacknowledged.append(stream) }
+        stream.needsAcknowledgment = true
+        deadline =
+            isUrgent ? context.now : deadline ?? context.now + Self.acknowledgmentDelay
+    }
+
+    private func index(of id: UInt64) -> Int? {
+        var range: Range<Int> = streams.indices
+        while !range.isEmpty {
+            let middle: Int = range.lowerBound + range.count / 2
+            if streams[middle].id == id { return middle }
+            range =
+                streams[middle].id < id ? middle + 1..<range.upperBound : range.lowerBound..<middle
+        }
+        return nil
+    }
+}

@@ -1,0 +1,142 @@
+import MeshWire
+
+/// The unread messages of one type in a ``ReadQueue``, and its readers' positions.
+///
+/// Positions count messages since the topic was created.
+final class Topic {
+    struct Entry {
+        let batch: MessageBatch
+        let annotation: (any AnyObject & Sendable)?
+        let end: Int
+        var holdsCredit: Bool
+
+        var start: Int { end - batch.payloads.count }
+    }
+
+    let id: UInt64
+    private(set) var entries: Queue<Entry> = Queue()
+    private(set) var readers: [ReadQueue.Reader] = []
+    private(set) var hadReader: Bool = false
+    /// Whether the topic has been without a reader for so long that it holds no credit.
+    private(set) var isAbandoned: Bool = false
+    /// When the topic was first seen without a reader.
+    var idleSince: Instant?
+
+    private var end: Int = 0
+    /// The first message that no reader has taken, where the next new reader starts.
+    private var untaken: Int = 0
+    private var lastProgress: Int = 0
+
+    init(_ id: UInt64) { self.id = id }
+
+    /// The position before which all readers have finished.
+    private var consumed: Int { readers.reduce(untaken) { min($0, $1.consumed) } }
+
+    func append(_ batch: MessageBatch, annotation: (any AnyObject & Sendable)?, holdsCredit: Bool) {
+        end += batch.payloads.count
+        entries.append(
+            Entry(batch: batch, annotation: annotation, end: end, holdsCredit: holdsCredit),
+            byteCount: batch.cost
+        )
+    }
+
+    func addReader() -> ReadQueue.Reader {
+        let reader = ReadQueue.Reader(topic: self, position: untaken)
+        readers.append(reader)
+        (hadReader, isAbandoned, idleSince) = (true, false, nil)
+        return reader
+    }
+
+    func remove(_ reader: ReadQueue.Reader) { readers.removeAll { $0 === reader } }
+
+    func hasMessages(for reader: ReadQueue.Reader) -> Bool {
+        entries.last?.end ?? 0 > reader.position
+    }
+
+    func take(for reader: ReadQueue.Reader, limit: Int) -> ReadQueue.Slice? {
+        let position: Int = reader.position
+        let index: Int =
+            entries[0]?.end ?? 0 > position ? 0 : entries.partition { $0.end > position }
+        guard let entry = entries[index] else { return nil }
+        let first: Int = max(0, position - entry.start)
+        let count: Int = min(limit, entry.batch.payloads.count - first)
+        reader.position = entry.start + first + count
+        reader.batch = entry.start..<entry.end
+        untaken = max(untaken, reader.position)
+        assert(reader.consumed <= reader.position && reader.position <= end)
+        return ReadQueue.Slice(
+            batch: entry.batch,
+            annotation: entry.annotation,
+            indices: first..<first + count
+        )
+    }
+
+    func takeFromSameBatch(for reader: ReadQueue.Reader) -> Int? {
+        let (position, batch): (Int, Range<Int>) = (reader.position, reader.batch)
+        guard batch.contains(position) else { return nil }
+        (reader.consumed, reader.position) = (position, position + 1)
+        if untaken == position { untaken = position + 1 }
+        return position - batch.lowerBound
+    }
+
+    /// Removes the batches that all readers have finished.
+    func trim(into report: inout ReadReport) {
+        while let end = entries[0]?.end, end <= untaken, end <= consumed,
+            let entry = entries.popFirst()
+        {
+            if entry.holdsCredit { report.append(Release(entry.batch, isRead: true)) }
+        }
+    }
+
+    /// Skips and counts the oldest messages beyond the limits; one batch may exceed `bytes`.
+    func limit(messages: Int, bytes: Int, into report: inout ReadReport) {
+        while let first = entries.first {
+            let isTooLarge: Bool = entries.count > 1 && entries.byteCount > bytes
+            let floor: Int = isTooLarge ? first.end : min(first.end, end - messages)
+            guard floor > first.start else { return }
+            assert(!first.holdsCredit, "a message that holds credit is never dropped")
+            if readers.isEmpty {
+                report.drops.unclaimed += UInt64(max(0, floor - max(untaken, first.start)))
+            }
+            untaken = max(untaken, floor)
+            for reader in readers where reader.position < floor {
+                report.drops.overrun += UInt64(floor - reader.position)
+                reader.position = floor
+            }
+            guard floor == first.end else { return }
+            entries.popFirst()
+        }
+    }
+
+    /// Returns all credit, and drops the batches whose senders are thereby told they were not read.
+    func abandon(into report: inout ReadReport) {
+        assert(readers.isEmpty)
+        isAbandoned = true
+        remove(isRead: false, into: &report) { $0.envelope.flags.contains(.receipt) }
+        for index in 0..<entries.count {
+            guard let entry = entries[index], entry.holdsCredit else { continue }
+            report.append(Release(entry.batch, isRead: false))
+            entries[index]?.holdsCredit = false
+        }
+    }
+
+    func remove(
+        isRead: Bool,
+        into report: inout ReadReport,
+        where predicate: (MessageBatch) -> Bool
+    ) {
+        for reader in readers { reader.batch = 0..<0 }
+        for entry in entries.removeAll(where: { predicate($0.batch) }) {
+            if entry.holdsCredit { report.append(Release(entry.batch, isRead: isRead)) }
+            if !isRead {
+                report.drops.unclaimed += UInt64(max(0, entry.end - max(entry.start, untaken)))
+            }
+        }
+    }
+
+    /// Returns whether the slowest reader has advanced since the previous call.
+    func checkProgress() -> Bool {
+        defer { lastProgress = consumed }
+        return consumed > lastProgress
+    }
+}

@@ -1,0 +1,76 @@
+package import MeshSession
+package import MeshWire
+
+/// A request from the application.
+package enum MessagingCommand: Sendable {
+    /// Answered by `finished`, which `accepted`, `failed` and `continued` may precede.
+    case send(RequestID, OutboundMessage)
+    /// Withdraws a send, a state request or a proposal; only a send is still answered.
+    case cancel(RequestID)
+    /// Returns credit for the messages that readers have consumed.
+    case report(ReadReport)
+    /// Publishes a named value. Answered like `send`.
+    case setLatest(RequestID, SessionID, name: String, value: [UInt8])
+    /// Answered by `state`, or by the engine's `completed` if the log rejects the request.
+    case requestState(RequestID, SessionID)
+    /// Answers `snapshotWanted`.
+    case provideState(SessionID, Position, StateContent)
+    /// Answered by `moveAnswered`. Request numbers must increase.
+    case propose(RequestID, SessionID, [UInt8])
+    /// Commits an `append` or `refuseMove` for the pending move. Not answered.
+    case decide(RequestID, SessionID, MoveID, RoomCommand)
+}
+
+/// A notification for the application.
+package enum MessagingEvent: Sendable {
+    /// Messages for the channel's ``ReadQueue``; they hold credit until it reports them.
+    case received(MessageBatch)
+    /// The send is within the send buffer of every responsive recipient.
+    case accepted(RequestID)
+    /// The send failed for one recipient.
+    case failed(RequestID, SendReport.Failure)
+    /// Some recipients have the message, and only unresponsive ones remain.
+    case continued(RequestID)
+    case finished(RequestID, SendReport)
+    /// A stream has waited for credit for a second.
+    case blocked(StreamHeader)
+    /// A participant published a value, or left if `value` is `nil`.
+    case latest(SessionID, Participant, name: String, value: [UInt8]?)
+    case notice(SessionID, Participant, [UInt8])
+    /// A snapshot is waiting for readers; call ``ReadQueue/reportUntilDrained()``.
+    case drainWanted(SessionID)
+    /// Delivery is paused until `provideState`, for at most a second.
+    case snapshotWanted(SessionID, Position)
+    /// A snapshot arrived; call ``ReadQueue/remove(coveredBy:)``.
+    case covered(SessionID, StateCut)
+    case state(RequestID, Result<StateAnswer, ProtocolFailure>)
+    /// ``Messaging/pendingMove(in:)`` has a move to decide.
+    case moveReady(SessionID)
+    case moveAnswered(RequestID, Result<LogRecord, ProtocolFailure>)
+}
+
+/// Why a state request or a proposal has no result.
+package enum ProtocolFailure: Error, Hashable, Sendable {
+    case notJoined
+    /// The local participation ended while the request was pending.
+    case ended
+    case tooManyPending(limit: Int)
+    case timedOut
+    case noArbiter
+    case refused(String)
+}
+
+/// Message counts since the engine started.
+package struct MessagingStatistics: Hashable, Sendable {
+    package var admitted: UInt64 = 0
+    /// Incoming messages that were not admitted, or that a session protocol rejected.
+    package var refused: UInt64 = 0
+    /// Outgoing reliable messages that failed, counted once per recipient.
+    package var undelivered: UInt64 = 0
+    package var malformed: UInt64 = 0
+    /// Messages skipped because a snapshot contains them.
+    package var covered: UInt64 = 0
+    package var drops: DropCounts = DropCounts()
+    /// The cost of the reliable messages that currently hold credit.
+    package var bufferedBytes: Int = 0
+}

@@ -1,0 +1,71 @@
+import MeshSession
+import MeshTransport
+import MeshWire
+
+/// The newest value that each participant has published under each name.
+package final class LatestValues {
+    package static let nameLimit: Int = 256
+    package static let nameBytes: Int = 64
+    package static let valueBytes: Int = 8192
+
+    private let port: SessionPort
+    private var own: [String: [UInt8]] = [:]
+    private var others: [ParticipantID: [String: [UInt8]]] = [:]
+
+    init(_ port: SessionPort) { self.port = port }
+
+    func value(_ name: String, of participant: ParticipantID) -> [UInt8]? {
+        others[participant]?[name]
+    }
+
+    func publish(_ value: [UInt8], name: String, request: RequestID) {
+        guard own[name] != nil || own.count < Self.nameLimit else {
+            port.outbox.refuse(request, .tooManyChannels(limit: Self.nameLimit))
+            return
+        }
+        own[name] = value
+        send(value, name: name, to: .all, request: request)
+    }
+
+    /// Sends all local values to a participant that joined or reconnected.
+    func resend(to participant: ParticipantID) {
+        for (name, value) in own.sorted(by: { $0.key < $1.key }) {
+            send(value, name: name, to: .only([participant]), request: nil)
+        }
+    }
+
+    /// Returns `false` if the value exceeds a limit or its sender has left.
+    func receive(_ new: [UInt8], name: String, from sender: Participant) -> Bool {
+        let old: [UInt8]? = value(name, of: sender.id)
+        guard port.contains(sender.id), (1...Self.nameBytes).contains(name.utf8.count),
+            new.count <= Self.valueBytes,
+            old != nil || others[sender.id]?.count ?? 0 < Self.nameLimit
+        else { return false }
+        others[sender.id, default: [:]][name] = new
+        if new != old { port.emit(.latest(port.session, sender, name: name, value: new)) }
+        return true
+    }
+
+    func remove(_ participant: Participant) {
+        for name in others.removeValue(forKey: participant.id)?.keys.sorted() ?? [] {
+            port.emit(.latest(port.session, participant, name: name, value: nil))
+        }
+    }
+
+    private func send(
+        _ value: [UInt8],
+        name: String,
+        to recipients: Recipients,
+        request: RequestID?
+    ) {
+        var message = OutboundMessage(
+            session: port.session,
+            channel: Channel(name, kind: .latest, lane: .fast),
+            payloads: [value]
+        )
+        message.recipients = recipients
+        message.key = 1
+        message.latest = true
+        port.outbox.send(message, request: request)
+    }
+}

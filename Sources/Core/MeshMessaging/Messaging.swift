@@ -1,0 +1,328 @@
+package import MeshSession
+package import MeshTransport
+package import MeshWire
+
+/// Session messaging between the transport and the application.
+///
+/// For each reliable message and recipient, either the message becomes readable, in order, or the
+/// sender is told that delivery failed. The engine calls ``poll(endpoint:now:)`` after any input.
+package final class Messaging {
+    /// A command that a session protocol needs in the room's log.
+    package typealias Submission = (request: RequestID, command: RoomCommand, session: SessionID)
+
+    private let context: Context = Context()
+    private let inbox: Inbox
+    private let outbox: Outbox
+    private var participations: [Participation] = []
+    /// Whether a session protocol may have work, so that plain traffic need not poll them.
+    private var hasProtocolWork: Bool = false
+    /// Whether a paused stream has messages, which a stream that replaced it must not overtake.
+    private var hasBacklog: Bool = false
+    private var protocolDeadline: Instant?
+
+    package init() {
+        inbox = Inbox(context)
+        outbox = Outbox(context)
+    }
+
+    package var statistics: MessagingStatistics { context.statistics }
+
+    /// The serial number of the newest batch sent.
+    package var serial: UInt64 { outbox.serial }
+
+    package var deadline: Instant? {
+        earliest(
+            earliest(inbox.deadline, outbox.deadline),
+            earliest(protocolDeadline, context.roster.deadline)
+        )
+    }
+
+    /// Whether the batches up to `serial` are settled for every recipient that is making progress.
+    package func isFlushed(through serial: UInt64, in session: SessionID?) -> Bool {
+        outbox.streams.allSatisfy {
+            $0.header.session != session ?? $0.header.session || $0.isFlushed(through: serial)
+                || $0.isStuck
+        }
+    }
+
+    package func pendingMove(in session: SessionID) -> Proposal? {
+        participation(session)?.arbitration.pendingMove
+    }
+
+    package func latest(
+        _ name: String,
+        of participant: ParticipantID,
+        in session: SessionID
+    ) -> [UInt8]? {
+        participation(session)?.latest.value(name, of: participant)
+    }
+
+    package func drainEvents(_ body: (MessagingEvent) -> Void) {
+        guard !context.events.isEmpty else { return }
+        for event in context.events { body(event) }
+        context.events.removeAll(keepingCapacity: true)
+    }
+
+    /// Runs timers, sends what is ready, and returns the commands to submit.
+    package func poll(endpoint: inout Endpoint, now: Instant) -> [Submission] {
+        context.now = now
+        if let due = context.roster.deadline, due <= now {
+            context.roster.expire(now: now)
+            inbox.review()
+        }
+        outbox.advance(endpoint: &endpoint)
+        if hasProtocolWork { advanceProtocols() }
+        if inbox.acknowledge() {
+            for peer in outbox.peers { peer.flush(endpoint: &endpoint, now: now) }
+        }
+        outbox.transmit(endpoint: &endpoint)
+        defer { context.submissions = [] }
+        return context.submissions
+    }
+
+    // MARK: From the application
+
+    package func handle(_ command: MessagingCommand, endpoint: inout Endpoint, now: Instant) {
+        context.now = now
+        switch command {
+        case .send(let request, let message):
+            let send: Send? = outbox.send(message, request: request) {
+                endpoint.datagramBytes(to: $0)
+            }
+            if let send, message.recipients == .all, let own = participation(message.session) {
+                own.transfer.noteConsumed(send.sequences, of: message.flow(from: own.port.local))
+            }
+            return
+        case .report(let report): return apply(report)
+        case .cancel(let request):
+            outbox.fail(.cancelled, endpoint: &endpoint) { $0.request == request }
+            for participation in participations {
+                participation.transfer.cancel(request)
+                participation.arbitration.cancel(request)
+            }
+        case .setLatest(let request, let session, let name, let value):
+            guard let own = participation(session) else {
+                return context.events.append(.finished(request, SendReport(refusal: .notActive)))
+            }
+            own.latest.publish(value, name: name, request: request)
+        case .requestState(let request, let session):
+            guard let own = participation(session) else {
+                return context.events.append(.state(request, .failure(.notJoined)))
+            }
+            own.transfer.request(request)
+        case .provideState(let session, let position, let content):
+            participation(session)?.transfer.provide(content, at: position)
+        case .propose(let request, let session, let payload):
+            guard let own = participation(session) else {
+                return context.events.append(.moveAnswered(request, .failure(.notJoined)))
+            }
+            own.arbitration.propose(payload, request: request)
+        case .decide(let request, let session, let move, let command):
+            participation(session)?.arbitration.decide(move, with: command, request: request)
+        }
+        hasProtocolWork = true
+    }
+
+    private func apply(_ report: ReadReport) {
+        context.statistics.drops.add(report.drops)
+        if report.isReading { inbox.noteReading(report.channel, in: report.session) }
+        let transfer: StateTransfer? = participation(report.session)?.transfer
+        for release in report.releases {
+            guard let header = inbox.release(release), release.isRead else { continue }
+            transfer?.noteConsumed(
+                release.firstSequence...release.envelope.sequence,
+                of: header.flow
+            )
+        }
+    }
+
+    // MARK: From the log
+
+    /// Adopts a new room state and ends the participations that are over.
+    ///
+    /// The application must see the resulting events before `changes`, so that data precedes the end.
+    package func update(_ room: RoomState?, changes: [RoomEvent], process: ProcessID, now: Instant)
+    {
+        context.now = now
+        context.roster.update(room, changes: changes, process: process, now: now)
+        for ended in participations
+        where context.roster.local(in: ended.port.session)?.id != ended.port.local {
+            // The answer to a last move can be in the same changes as the end.
+            for change in changes { ended.apply(change) }
+            participations.removeAll { $0 === ended }
+            ended.transfer.end()
+            ended.arbitration.end()
+            deliverBacklog()
+        }
+    }
+
+    /// Reacts to the changes of the last update; the resulting events must follow them.
+    package func apply(_ changes: [RoomEvent], endpoint: inout Endpoint) {
+        for session in context.roster.room?.sessions.map(\.id) ?? []
+        where participation(session) == nil {
+            guard let local = context.roster.local(in: session) else { continue }
+            participations.append(
+                Participation(
+                    SessionPort(session: session, local: local.id, outbox: outbox, context: context)
+                )
+            )
+        }
+        for participation in participations {
+            for change in changes { participation.apply(change) }
+        }
+        hasProtocolWork = true
+        guard context.roster.room == nil || changes.contains(where: \.changesParticipants) else {
+            return
+        }
+        inbox.review()
+        deliverBacklog()
+        outbox.review(endpoint: &endpoint)
+    }
+
+    /// Takes the result of a submission, or `nil` if it failed; returns whether it was consumed.
+    package func complete(_ request: RequestID, result: CommandResult?, now: Instant) -> Bool {
+        context.now = now
+        let isCommitted: Bool = if case .refused = result { false } else { result != nil }
+        return participations.contains {
+            $0.transfer.complete(request, isCommitted: isCommitted)
+                || $0.arbitration.complete(request, result: result)
+        }
+    }
+
+    /// Sends the delayed acknowledgments with the next poll, because the connections will close.
+    package func prepareToLeave() { inbox.expedite() }
+
+    // MARK: From the transport
+
+    /// Records a new connection; `isResumed` means that its channels survived an outage.
+    package func connected(
+        _ process: ProcessID,
+        isResumed: Bool,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        context.now = now
+        if isResumed, let peer = peer(process.nodeID) {
+            peer.isSilent = false
+        } else {
+            disconnected(process.nodeID, reason: .peerLost, endpoint: &endpoint)
+            if let peer = Peer(process, endpoint: &endpoint) { outbox.connect(peer) }
+        }
+        for own in participations {
+            if let other = own.port.state?.participant(of: process) {
+                own.latest.resend(to: other.id)
+            }
+        }
+    }
+
+    package func disconnected(_ node: NodeID, reason: SendFailure, endpoint: inout Endpoint) {
+        guard let peer = peer(node) else { return }
+        outbox.disconnect(peer, reason: reason, endpoint: &endpoint)
+        // order: closing a stream emits nothing
+        for stream in peer.incoming.values { inbox.close(stream) }
+    }
+
+    package func receive(
+        _ event: ConnectionEvent,
+        from node: NodeID,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        guard let peer = peer(node) else { return }
+        context.now = now
+        switch event {
+        case .received(let message):
+            do {
+                if message.name.isEmpty {
+                    try receiveAcknowledgments(message.bytes, from: peer, endpoint: &endpoint)
+                } else if let stream = try inbox.receive(message, from: peer) {
+                    if hasBacklog { deliverBacklog() } else { deliver(from: stream) }
+                }
+            } catch {
+                context.statistics.malformed += 1
+            }
+        case .channelClosed(let number):
+            if let stream = peer.incoming.removeValue(forKey: number) { inbox.close(stream) }
+        case .windowOpened(let number):
+            if let stream = peer.outgoing[number] {
+                outbox.schedule(stream)
+            } else {
+                inbox.expedite()
+            }
+        case .quiet: peer.isSilent = true
+        case .heard: peer.isSilent = false
+        default: break
+        }
+    }
+
+    private func receiveAcknowledgments(
+        _ bytes: [UInt8],
+        from peer: Peer,
+        endpoint: inout Endpoint
+    ) throws(WireError) {
+        var reader = ByteReader(bytes.raw)
+        while reader.remaining > 0 {
+            let acknowledgment = try Acknowledgment(reading: &reader)
+            guard let stream = peer.outgoing[acknowledgment.stream] else { continue }
+            stream.receive(acknowledgment, endpoint: &endpoint)
+            outbox.schedule(stream)
+        }
+    }
+
+    private func deliverBacklog() {
+        hasBacklog = false
+        for stream in inbox.backlogged { deliver(from: stream) }
+    }
+
+    /// Passes a stream's admitted messages on, unless state transfer has paused it.
+    private func deliver(from stream: IncomingStream) {
+        let own: Participation? = participations.first { $0.port.local == stream.header.target }
+        let isForApplication: Bool = stream.header.flow.channel.isForApplication
+        if isForApplication, stream.isReliable, own?.transfer.pausesDelivery == true {
+            hasBacklog = true
+            return
+        }
+        while let batch = stream.next() {
+            if !isForApplication {
+                own?.receive(batch)
+                hasProtocolWork = true
+            } else if own?.transfer.covered.covers(batch) == true {
+                context.statistics.covered += UInt64(batch.payloads.count)
+            } else {
+                context.events.append(.received(batch))
+                if stream.isReliable { continue }
+            }
+            inbox.release(Release(batch, isRead: true))
+        }
+    }
+
+    private func advanceProtocols() {
+        (hasProtocolWork, protocolDeadline) = (false, nil)
+        for own in participations {
+            own.arbitration.advance()
+            repeat {
+                deliverBacklog()
+            } while own.transfer.advance(isDrained: { inbox.isDrained(own.port.session) })
+            hasProtocolWork = hasProtocolWork || own.transfer.isActive || own.arbitration.isActive
+            protocolDeadline = earliest(
+                protocolDeadline,
+                earliest(own.transfer.deadline, own.arbitration.deadline)
+            )
+        }
+    }
+
+    private func participation(_ session: SessionID) -> Participation? {
+        participations.first { $0.port.session == session }
+    }
+
+    private func peer(_ node: NodeID) -> Peer? { outbox.peers.first { $0.process.nodeID == node } }
+}
+
+extension RoomEvent {
+    fileprivate var changesParticipants: Bool {
+        switch self {
+        case .participantJoined, .participantReturned, .participantLeft, .sessionEnded: true
+        default: false
+        }
+    }
+}

@@ -1,0 +1,260 @@
+import MeshTransport
+import MeshWire
+
+/// The sending end of a stream, which gives the transport only what the recipient has credit for.
+final class OutgoingStream {
+    private struct Transmission {
+        let delivery: Delivery
+        let serial: UInt64
+        let sequence: UInt64
+        let token: SendToken
+    }
+
+    /// The cost of the waiting messages that count as accepted.
+    private static let sendBuffer: Int = 4 << 20
+    /// The most that is queued for an unresponsive recipient.
+    private static let backlogLimit: Int = 16 << 20
+    /// Larger unreliable messages of a messenger do not fit the fast lane, and are retransmitted briefly.
+    private static let fastLimit: Int = 16 << 10
+    /// The time without progress after which a recipient counts as unresponsive or blocking.
+    private static let progressTimeout: Duration = .seconds(1)
+
+    let header: StreamHeader
+    let process: ProcessID
+    var peer: Peer?
+    var isScheduled: Bool = false
+
+    private let context: Context
+    private var number: ChannelNumber?
+    private var waiting: Queue<Delivery> = Queue()
+    /// The newest deliveries of `waiting`, which exceed the send buffer.
+    private var unaccepted: Queue<Delivery> = Queue()
+    private var inFlight: Queue<Transmission> = Queue()
+    private var receipts: [UInt64: Delivery] = [:]
+    private var credit: Int = FlowControl.initialWindow
+
+    private var lastProgress: Instant = .zero
+    private var blockedSince: Instant?
+    private var hasReportedBlock: Bool = false
+    /// When the log first showed that the sender or the recipient is gone.
+    private var departedAt: Instant?
+    /// The recipient's node is silent; sends are queued for it but do not wait.
+    private var isUnresponsive: Bool = false
+    /// The recipient's messenger has not read for the grace period; sends fail at once.
+    private var isStalled: Bool = false
+
+    init(_ header: StreamHeader, process: ProcessID, peer: Peer?, context: Context) {
+        self.header = header
+        self.process = process
+        self.peer = peer
+        self.context = context
+    }
+
+    var isIdle: Bool { waiting.isEmpty && inFlight.isEmpty && receipts.isEmpty }
+    private var isSilent: Bool { peer?.isSilent ?? true }
+    private var hasCredit: Bool { inFlight.byteCount < credit }
+
+    /// Whether waiting for this stream is pointless for now.
+    var isStuck: Bool {
+        isUnresponsive || credit == 0 && context.now - lastProgress >= Self.progressTimeout
+    }
+
+    /// Whether all batches up to `serial` were admitted or have failed.
+    func isFlushed(through serial: UInt64) -> Bool {
+        let oldest: UInt64? = inFlight.first?.serial ?? waiting.first?.send.parts.first?.serial
+        return oldest ?? .max > serial
+    }
+
+    func enqueue(_ delivery: Delivery, isAway: Bool) {
+        if isIdle { lastProgress = context.now }
+        isUnresponsive = isSilent && (isUnresponsive || isAway)
+        if delivery.send.options.lane == .fast {
+            guard peer != nil else { return delivery.finish(.peerLost) }
+        } else if isUnresponsive || isStalled {
+            delivery.skip()
+            guard !isStalled, waiting.byteCount < Self.backlogLimit else {
+                return delivery.finish(.backlogFull)
+            }
+        }
+        waiting.append(delivery, byteCount: delivery.send.cost)
+        unaccepted.append(delivery, byteCount: delivery.send.cost)
+    }
+
+    func transmit(endpoint: inout Endpoint) {
+        while let peer, hasCredit, let delivery = waiting.first {
+            if let expiry = delivery.send.expiry, expiry <= context.now {
+                delivery.finish(.expired)
+            }
+            do {
+                if !delivery.isFinished {
+                    try transmitPart(of: delivery, to: peer, endpoint: &endpoint)
+                }
+            } catch {
+                if case .refused(.wouldBlock) = error, delivery.send.options.lane == .reliable {
+                    break
+                }
+                delivery.finish(SendFailure(error))
+            }
+            if delivery.isFinished || delivery.transmitted == delivery.send.parts.count {
+                waiting.popFirst()
+            }
+        }
+        while let first = unaccepted.first,
+            waiting.byteCount - unaccepted.byteCount + first.send.cost <= Self.sendBuffer
+        {
+            unaccepted.popFirst()?.accept()
+        }
+        blockedSince = waiting.isEmpty || credit > 0 ? nil : blockedSince ?? context.now
+        if blockedSince == nil { hasReportedBlock = false }
+    }
+
+    func receive(_ acknowledgment: Acknowledgment, endpoint: inout Endpoint) {
+        (lastProgress, isUnresponsive, isStalled) = (context.now, false, false)
+        while let first = inFlight.first, first.sequence <= acknowledgment.sequence,
+            acknowledgment.kind != .read, acknowledgment.kind != .unread
+        {
+            inFlight.popFirst()
+            if !first.delivery.send.wantsReceipt { first.delivery.confirmPart() }
+        }
+        switch acknowledgment.kind {
+        case .admitted: credit = acknowledgment.credit
+        case .read: receipts.removeValue(forKey: acknowledgment.sequence)?.confirmPart()
+        case .unread: receipts.removeValue(forKey: acknowledgment.sequence)?.finish(.unread)
+        case .recipientLeft: reset(.left, endpoint: &endpoint)
+        case .senderUnknown: reset(.notActive, endpoint: &endpoint)
+        case .inboxFull: reset(.backlogFull, endpoint: &endpoint)
+        case .tooManyChannels:
+            reset(.tooManyChannels(limit: FlowControl.channelsPerSession), endpoint: &endpoint)
+        }
+    }
+
+    /// Applies the timeouts to a stream that has unfinished deliveries.
+    func checkProgress(endpoint: inout Endpoint) {
+        let waited: Duration = context.now - lastProgress
+        if isSilent, waited >= Self.progressTimeout, !isUnresponsive {
+            isUnresponsive = true
+            for delivery in deliveries { delivery.skip() }
+        }
+        if let blockedSince, context.now - blockedSince >= Self.progressTimeout, !hasReportedBlock {
+            hasReportedBlock = true
+            context.events.append(.blocked(header))
+        }
+        let hasRecipient: Bool = context.roster.contains(header.target, in: header.session)
+        let hasSender: Bool = context.roster.contains(header.flow.source, in: header.session)
+        departedAt = hasRecipient && hasSender ? nil : departedAt ?? context.now
+        let sinceDeparture: Duration = context.now - (departedAt ?? context.now)
+        // The recipient's refusal says exactly what it admitted, so it gets time to arrive.
+        if !hasRecipient, isUnresponsive || sinceDeparture >= .seconds(2) {
+            reset(.left, endpoint: &endpoint)
+        } else if sinceDeparture >= Limits.grace {
+            reset(.notActive, endpoint: &endpoint)
+        } else if waited >= Limits.grace, peer == nil {
+            reset(.peerLost, endpoint: &endpoint)
+        } else if waited >= Limits.grace, !isSilent, header.flow.channel.kind == .messenger {
+            // Only a recipient that has withdrawn its credit is sure to acknowledge again.
+            isStalled = credit == 0
+            for delivery in deliveries { delivery.skip() }
+            fail(.backlogFull, endpoint: &endpoint)
+        }
+    }
+
+    /// Fails the selected deliveries and recalls their batches from the transport.
+    func fail(
+        _ reason: SendFailure,
+        endpoint: inout Endpoint,
+        where isSelected: (Send) -> Bool = { _ in true }
+    ) {
+        let selected: [Delivery] = deliveries.filter { isSelected($0.send) }
+        guard !selected.isEmpty else { return }
+        for delivery in selected { delivery.finish(reason) }
+        _ = waiting.removeAll(where: \.isFinished)
+        _ = unaccepted.removeAll(where: \.isFinished)
+        // order: filtering does not depend on it
+        receipts = receipts.filter { !$0.value.isFinished }
+        for transmission in inFlight.removeAll(where: \.delivery.isFinished) where peer != nil {
+            endpoint.cancel(transmission.token, to: process.nodeID, now: context.now)
+        }
+    }
+
+    /// Fails all deliveries and closes the transport channel; the next send opens a new one.
+    func reset(_ reason: SendFailure, endpoint: inout Endpoint) {
+        fail(reason, endpoint: &endpoint)
+        if let number, let peer {
+            peer.outgoing[number] = nil
+            endpoint.closeChannel(number, to: process.nodeID, now: context.now)
+        }
+        (number, credit, isStalled) = (nil, FlowControl.initialWindow, false)
+        assert(isIdle)
+    }
+
+    /// The deliveries in all stages, oldest first; one may appear more than once.
+    private var deliveries: [Delivery] {
+        receipts.sorted { $0.key < $1.key }.map(\.value)
+            + (0..<inFlight.count).compactMap { inFlight[$0]?.delivery }
+            + (0..<waiting.count).compactMap { waiting[$0] }
+    }
+
+    private func transmitPart(
+        of delivery: Delivery,
+        to peer: Peer,
+        endpoint: inout Endpoint
+    ) throws(LaneError) {
+        let channel: ChannelNumber
+        if let number {
+            channel = number
+        } else {
+            channel = try endpoint.openChannel(
+                to: process.nodeID,
+                name: header.encoded,
+                class: header.flow.trafficClass
+            )
+            number = channel
+            peer.outgoing[channel] = self
+        }
+        let part: Send.Part = delivery.send.parts[delivery.transmitted]
+        var options: SendOptions = delivery.send.options
+        if options.lane == .fast, header.flow.channel.kind == .messenger,
+            part.body.bytes.count > Self.fastLimit
+        {
+            options = SendOptions(
+                isOrdered: false,
+                expires: context.now + .seconds(2),
+                reportsOutcome: false
+            )
+        }
+        let token: SendToken = try endpoint.send(
+            head: part.envelope,
+            part.body.bytes,
+            on: channel,
+            to: process.nodeID,
+            options: options,
+            now: context.now
+        )
+        delivery.transmitted += 1
+        guard delivery.send.options.lane == .reliable else { return delivery.confirmPart() }
+        assert(inFlight.last?.sequence ?? 0 < part.sequence, "acknowledgments are cumulative")
+        inFlight.append(
+            Transmission(
+                delivery: delivery,
+                serial: part.serial,
+                sequence: part.sequence,
+                token: token
+            ),
+            byteCount: part.cost
+        )
+        if delivery.send.wantsReceipt { receipts[part.sequence] = delivery }
+    }
+}
+
+extension SendFailure {
+    fileprivate init(_ error: LaneError) {
+        self =
+            switch error {
+            // Consensus, attachments and acknowledgments use one channel each.
+            case .refused(.channelLimit): .tooManyChannels(limit: Limits.channels - 3)
+            case .refused(.wouldBlock): .backlogFull
+            case .refused(.tooLarge(let size, let limit)): .tooLarge(size: size, limit: limit)
+            case .refused(.closed), .notConnected: .peerLost
+            }
+    }
+}

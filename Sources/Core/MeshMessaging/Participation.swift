@@ -1,0 +1,106 @@
+import MeshSession
+import MeshWire
+
+/// A session protocol's access to its session.
+struct SessionPort {
+    let session: SessionID
+    let local: ParticipantID
+    let outbox: Outbox
+    let context: Context
+
+    var now: Instant { context.now }
+    var state: RoomSession? { context.roster.room?.session(session) }
+
+    func contains(_ id: ParticipantID) -> Bool { context.roster.contains(id, in: session) }
+    func maySend(_ id: ParticipantID) -> Bool { context.roster.sender(id, in: session) != nil }
+    func emit(_ event: MessagingEvent) { context.events.append(event) }
+
+    func submit(_ command: RoomCommand, as request: RequestID) {
+        context.submissions.append((request, command, session))
+    }
+
+    /// The streams that carry this participant's application messages.
+    var streams: [OutgoingStream] {
+        outbox.streams.filter {
+            $0.header.flow.source == local && $0.header.flow.channel.isForApplication
+        }
+    }
+
+    @discardableResult
+    func send(
+        _ body: StateMessage.Body,
+        about request: StateRequest,
+        priority: Priority = .high
+    ) -> Send? {
+        outbox.send(
+            StateMessage(request.position, body).encoded,
+            kind: .state,
+            to: request.requester,
+            in: session,
+            priority: priority
+        )
+    }
+}
+
+/// The session protocols of one local participant, from its join to its leave.
+final class Participation {
+    let port: SessionPort
+    let transfer: StateTransfer
+    let arbitration: Arbitration
+    let latest: LatestValues
+    private var notices: NoticeLimiter = NoticeLimiter()
+
+    init(_ port: SessionPort) {
+        self.port = port
+        transfer = StateTransfer(port)
+        arbitration = Arbitration(port)
+        latest = LatestValues(port)
+    }
+
+    func apply(_ change: RoomEvent) {
+        switch change {
+        case .participantJoined(port.session, let other), .participantBack(port.session, let other),
+            .participantReturned(port.session, let other):
+            latest.resend(to: other.id)
+        case .participantLeft(port.session, let other, _) where !port.contains(other.id):
+            latest.remove(other)
+            transfer.prune()
+        case .stateRequested(port.session, let request): transfer.apply(request)
+        case .logAppended(port.session, let record):
+            if let move = record.draft.answers { arbitration.answer(move, .success(record)) }
+        case .moveRefused(port.session, let move, let note):
+            arbitration.answer(move, .failure(.refused(note)))
+        default: break
+        }
+    }
+
+    /// Passes a batch to the protocol that owns its channel.
+    func receive(_ batch: MessageBatch) {
+        for payload in batch.payloads {
+            do {
+                if try !receive(payload, on: batch.header.flow.channel, from: batch.sender) {
+                    port.context.statistics.refused += 1
+                }
+            } catch {
+                port.context.statistics.malformed += 1
+            }
+        }
+    }
+
+    private func receive(
+        _ payload: [UInt8],
+        on channel: Channel,
+        from sender: Participant
+    ) throws(WireError) -> Bool {
+        switch channel.kind {
+        case .latest: return latest.receive(payload, name: channel.name, from: sender)
+        case .state: return transfer.receive(try StateMessage(decoding: payload), from: sender.id)
+        case .move: try arbitration.receive(payload, from: sender)
+        case .notice:
+            guard notices.admits(sender.process.nodeID, at: port.now) else { return false }
+            port.emit(.notice(port.session, sender, payload))
+        case .application, .messenger: assertionFailure("the application reads this channel")
+        }
+        return true
+    }
+}

@@ -1,0 +1,41 @@
+import MeshTransport
+import MeshWire
+
+/// A connection to one incarnation of another node, and the streams that use it.
+final class Peer {
+    let process: ProcessID
+    /// Whether the transport has received nothing for a second.
+    var isSilent: Bool = false
+    var incoming: [ChannelNumber: IncomingStream] = [:]
+    var outgoing: [ChannelNumber: OutgoingStream] = [:]
+
+    /// Acknowledgments have their own transport channel, which has no name and needs no credit.
+    private let controlChannel: ChannelNumber
+    private var acknowledgments: ByteWriter = ByteWriter()
+
+    init?(_ process: ProcessID, endpoint: inout Endpoint) {
+        guard let channel = try? endpoint.openChannel(to: process.nodeID, name: [], class: .control)
+        else { return nil }
+        self.process = process
+        controlChannel = channel
+    }
+
+    func enqueue(_ acknowledgment: Acknowledgment) {
+        // Only a peer that keeps sending without ever receiving can reach this limit.
+        guard acknowledgments.bytes.count < FlowControl.maximumWindow else { return }
+        acknowledgment.encode(into: &acknowledgments)
+    }
+
+    /// Sends the queued acknowledgments, or keeps them if the transport is full.
+    func flush(endpoint: inout Endpoint, now: Instant) {
+        guard !acknowledgments.bytes.isEmpty else { return }
+        let token: SendToken? = try? endpoint.send(
+            acknowledgments.bytes,
+            on: controlChannel,
+            to: process.nodeID,
+            options: SendOptions(reportsOutcome: false),
+            now: now
+        )
+        if token != nil { acknowledgments = ByteWriter() }
+    }
+}
