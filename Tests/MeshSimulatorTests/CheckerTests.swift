@@ -197,9 +197,6 @@ import Testing
         var ended = checker
         ended.end { $0.receiver == Self.b }
         try ended.finish()
-        var forgiven = checker
-        forgiven.forgive { $0.sender == Self.a }
-        try forgiven.finish()
         try checker.receive(4, on: stream)
         try checker.finish()
         #expect(checker.deliveredCount == 3)
@@ -219,29 +216,29 @@ import Testing
         }
     }
 
-    @Test("a second join, a second leave and a voice after the leave are found")
+    @Test("a second join, a second leave and a message before the join are found")
     func lifecycle() throws {
         let participant = ParticipantID(Array(repeating: 1, count: 16)) ?? .zero
         var checker = ParticipantLifecycle()
-        try checker.join(participant, seenBy: Self.a)
+        try checker.join(participant, in: .zero, seenBy: Self.a)
         try checker.receive(from: participant, at: Self.a)
         #expect(throws: Violation.self) { try checker.receive(from: participant, at: Self.b) }
         #expect(throws: Violation.self) {
             var checker = checker
-            try checker.join(participant, seenBy: Self.a)
+            try checker.join(participant, in: .zero, seenBy: Self.a)
         }
         try checker.leave(participant, seenBy: Self.a)
-        #expect(throws: Violation.self) { try checker.receive(from: participant, at: Self.a) }
+        try checker.receive(from: participant, at: Self.a)
         #expect(throws: Violation.self) {
             var checker = checker
             try checker.leave(participant, seenBy: Self.a)
         }
         #expect(throws: Violation.self) {
             var checker = checker
-            try checker.join(participant, seenBy: Self.a)
+            try checker.join(participant, in: .zero, seenBy: Self.a)
         }
         checker.replaceState(of: Self.a)
-        try checker.join(participant, seenBy: Self.a)
+        try checker.join(participant, in: .zero, seenBy: Self.a)
     }
 
     @Test("a timer that is never moved and a flood are found")

@@ -1,6 +1,6 @@
 package import MeshWire
 
-/// A participant joins once, leaves at most once, and is silent afterwards (§15, 12 and 14).
+/// A participant joins once, leaves at most once, and its join precedes its messages.
 ///
 /// Seen with the eyes of one process; a process that was off the log may see a participant's join
 /// again when a merge or a snapshot replaced its state, which counts as a return.
@@ -13,9 +13,10 @@ package struct ParticipantLifecycle: Sendable {
         var participant: ParticipantID
     }
 
-    private enum Phase: Sendable { case present, left }
+    private enum Phase: Sendable { case present, left, ended }
 
     private var phases: [Sight: Phase] = [:]
+    private var sessions: [ParticipantID: SessionID] = [:]
     private var replaced: Set<Life> = []
 
     package init() {}
@@ -27,11 +28,14 @@ package struct ParticipantLifecycle: Sendable {
 
     package mutating func join(
         _ participant: ParticipantID,
+        in session: SessionID,
         seenBy observer: Life
     ) throws(Violation) {
+        sessions[participant] = session
         let sight = Sight(observer: observer, participant: participant)
         switch phases[sight] {
-        case nil: break
+        // A session starts again only when a merge undoes its end, which is announced later.
+        case nil, .ended: break
         case .left where replaced.contains(observer): break
         case .left, .present:
             throw Violation(Self.invariant, "\(observer) saw \(participant) join twice")
@@ -54,9 +58,12 @@ package struct ParticipantLifecycle: Sendable {
     }
 
     /// The session ended with all its participants, none of which gets an event of its own.
-    package mutating func endSession(seenBy observer: Life) {
+    package mutating func endSession(_ session: SessionID, seenBy observer: Life) {
         // order: each is set alike
-        for sight in phases.keys.filter({ $0.observer == observer }) { phases[sight] = .left }
+        for sight in phases.keys
+        where sight.observer == observer && sessions[sight.participant] == session {
+            if phases[sight] == .present { phases[sight] = .ended }
+        }
     }
 
     /// The observer left the room and starts from nothing if it comes back.
@@ -65,20 +72,15 @@ package struct ParticipantLifecycle: Sendable {
         phases = phases.filter { $0.key.observer != observer }
     }
 
-    /// Whether the observer has seen this participant leave; one still to join is something else.
-    package func isOver(_ participant: ParticipantID, for observer: Life) -> Bool {
-        phases[Sight(observer: observer, participant: participant)] == .left
-    }
-
     package func receive(
         from participant: ParticipantID,
         at observer: Life
     ) throws(Violation) {
         let sight = Sight(observer: observer, participant: participant)
-        guard phases[sight] == .present else {
+        guard phases[sight] != nil else {
             throw Violation(
                 Self.invariant,
-                "\(observer) received a message from \(participant), which is not in the session"
+                "\(observer) received a message from \(participant) before its join"
             )
         }
     }

@@ -14,6 +14,10 @@ package final class EngineProcess: MeshProcess {
     /// This process.
     package let process: ProcessID
 
+    /// The application, in runs that have one.
+    var client: SimulatedClient?
+    package private(set) var transfers: Int = 0
+
     private var engine: Engine
     private var outlets = Outlets()
 
@@ -47,6 +51,7 @@ package final class EngineProcess: MeshProcess {
     }
 
     package func handle(datagram: RawSpan, from sender: SocketAddress, now: Instant) {
+        countTransfer(bytes: datagram.byteCount)
         engine.handle(.datagram(datagram, from: sender), now: now)
     }
 
@@ -64,11 +69,29 @@ package final class EngineProcess: MeshProcess {
         events: inout [Event]
     ) -> Instant? {
         swap(&outlets.batch, &batch)
-        swap(&outlets.events, &events)
-        let deadline = engine.poll(now: now, into: &outlets)
+        var deadline: Instant?
+        var commands: [Command] = []
+        repeat {
+            for command in commands { handle(command: command, now: now) }
+            deadline = engine.poll(now: now, into: &outlets)
+            deadline = earliest(deadline, client?.poll(&outlets.events, of: engine, now: now))
+            outlets.events.drain(into: &events)
+            commands = client?.calls.takeCommands() ?? []
+        } while !commands.isEmpty
         swap(&outlets.batch, &batch)
-        swap(&outlets.events, &events)
+        if client != nil {
+            for entry in batch.entries { countTransfer(bytes: entry.byteCount) }
+        }
         return deadline
+    }
+
+    /// Excuses a full datagram's step and its acknowledgment's, while large payloads justify them.
+    private func countTransfer(bytes: Int) {
+        guard bytes >= 1000, let records = client?.records, records.transferAllowance > 0 else {
+            return
+        }
+        records.transferAllowance -= 2
+        transfers += 2
     }
 
     package var marks: ConsensusMarks? { engine.inspectConsensus { $0.marks } }
@@ -87,6 +110,8 @@ package final class EngineProcess: MeshProcess {
 
     /// The node's state in figures.
     package var status: EngineStatus { engine.status }
+
+    package var attachmentBytes: Int { engine.attachments.receivedBytes }
 
     package func observation(of life: Life, hashingState: Bool) -> Observation? {
         engine.inspectConsensus {

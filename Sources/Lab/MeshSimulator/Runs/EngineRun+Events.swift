@@ -1,7 +1,7 @@
+import MeshMessaging
 import MeshConsensus
 import MeshEngine
 import MeshSession
-import MeshTransport
 import MeshWire
 
 /// What the engines tell their applications, and what must be true of it.
@@ -19,8 +19,13 @@ extension EngineRun {
             report.figures.reads += 1
             try reads.end(request, at: position)
             look(request, life)
-        case .sendOutcome(let request, let outcome): sent(request, outcome)
-        case .message(let message): try receive(message, life)
+        case .messaging(.received(let batch)):
+            try lifecycle.receive(from: batch.sender.id, at: life)
+        case .messaging(.failed(_, let failure)):
+            world.note("send to \(failure.participant) failed: \(failure.reason)", node: life.node)
+        case .room(.stateRequested(_, let request)):
+            let provider: String = request.provider?.description ?? "nobody"
+            world.note("\(request.requester) asks \(provider) for the state", node: life.node)
         case .room(let change): try note(change, life)
         case .roomRecord(let record): records[life.node] = record
         case .roomPhase(let phase): try note(phase, life)
@@ -44,7 +49,7 @@ extension EngineRun {
             answer(request, event)
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
-        case .view, .inviteUsed, .inviteBurned, .accepted, .settledInPart, .content, .contentTaken,
+        case .view, .inviteUsed, .inviteBurned, .messaging, .attachment,
             .peer, .clock, .versionMismatch:
             break
         }
@@ -79,7 +84,7 @@ extension EngineRun {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
         case .compareAndSet(let expected, let value):
             try registers.succeed(expected: expected, value: value, at: position, holders: holders)
-        case .read, .send, .control: break
+        case .read, .control: break
         }
     }
 
@@ -95,71 +100,24 @@ extension EngineRun {
         history.answer(request, .held(number), at: process.applied)
     }
 
-    private func sent(_ request: UInt64, _ outcome: SendReport) {
-        guard let (life, kind) = pending.removeValue(forKey: request),
-            case .send(let number, let channel, let receivers) = kind
-        else { return }
-        if outcome.refusal != nil {
-            for receiver in receivers.values.sorted() {
-                reliable.fail(number, on: stream(to: receiver, from: life, channel))
-            }
-        }
-        for failure in outcome.failures {
-            guard let receiver = receivers[failure.participant] else { continue }
-            reliable.fail(number, on: stream(to: receiver, from: life, channel))
-        }
-    }
-
-    private func receive(_ message: InboundMessage, _ life: Life) throws(Violation) {
-        let probe: ProbeMessage
-        do {
-            probe = try ProbeMessage(message.payload)
-        } catch {
-            throw Violation(
-                "a message arrives as it was sent",
-                "\(life) received corrupted data: \(error)"
-            )
-        }
-        let room = world.nodes[life.node].process?.room
-        let process = room?.session(session)?.participant(message.from)?.process
-        if let process, lives[process] != probe.sender {
-            throw Violation(
-                "a message is from the participant it names",
-                "\(life) received a message from \(probe.sender) attributed to another sender"
-            )
-        }
-        try lifecycle.receive(from: message.from, at: life)
-        switch message.lane {
-        case .reliable:
-            try reliable.receive(
-                probe.number,
-                on: stream(to: life, from: probe.sender, probe.stream)
-            )
-        case .fast:
-            try fast.receive(probe.number, key: message.key, from: probe.sender, at: life)
-        }
-    }
-
     private func note(_ change: RoomEvent, _ life: Life) throws(Violation) {
         switch change {
-        case .participantJoined(_, let participant):
-            try lifecycle.join(participant.id, seenBy: life)
-        case .participantReturned(_, let participant):
+        case .participantJoined(let session, let participant):
+            try lifecycle.join(participant.id, in: session, seenBy: life)
+        case .participantReturned(let session, let participant):
             lifecycle.replaceState(of: life)
-            try lifecycle.join(participant.id, seenBy: life)
+            try lifecycle.join(participant.id, in: session, seenBy: life)
         case .participantLeft(_, let participant, let reason):
             if reason == .unobserved { lifecycle.replaceState(of: life) }
             try lifecycle.leave(participant.id, seenBy: life)
-            if lives[participant.process] == life { endParticipation(of: life) }
             world.note(
                 "participant of \(lives[participant.process]?.description ?? "?") left: \(reason)",
                 node: life.node
             )
-        case .sessionEnded(_, let reason):
+        case .sessionEnded(let session, let reason):
             world.note("session ended: \(reason)", node: life.node)
             if reason == .unobserved { lifecycle.replaceState(of: life) }
-            lifecycle.endSession(seenBy: life)
-            endParticipation(of: life)
+            lifecycle.endSession(session, seenBy: life)
         case .leadChanged(_, let old, let new, let why):
             world.note(
                 "lead \(old?.description ?? "nobody") -> \(new?.description ?? "nobody") \(why)",
@@ -184,16 +142,10 @@ extension EngineRun {
         history.apply(request, at: stored.version)
     }
 
-    /// A node's own part in the session is over, as it knows itself: by the room's log, or because
-    /// its branch lost a merge.
-    private func endParticipation(of life: Life) {
-        reliable.forgive { $0.sender == life || $0.receiver == life }
-    }
-
     private func note(_ phase: RoomPhase, _ life: Life) throws(Violation) {
         world.note("room \(phase)", node: life.node)
         guard case .left = phase else { return }
-        end(life)
+        forgetRequests(of: life)
         lifecycle.forget(life)
     }
 

@@ -1,18 +1,17 @@
 import MeshConsensus
 import MeshEngine
 import MeshSession
-import MeshTransport
 import MeshWire
 
 /// What the nodes do while faults happen.
 extension EngineRun {
-    /// One thing at random: a write, a compare-and-set, a read, a message on one of the lanes.
+    /// One thing at random: a write, a compare-and-set, a read, or actions of the client.
     func workOnce(_ index: Int) throws(Violation) {
         guard let process = world.nodes[index].process, !leavers.contains(index),
             !world.nodes[index].isPaused
         else { return }
         guard let state = process.room?.session(session) else { return }
-        guard let own = state.participant(of: process.process) else {
+        guard state.participant(of: process.process) != nil else {
             let isMember = process.role == .member || process.role == .leader
             if isMember, joining[index] == nil { try joinSession(index) }
             return
@@ -26,9 +25,32 @@ extension EngineRun {
             reads.begin(request)
             history.call(request, .read, on: Self.register(Self.sharedKey), by: life(index))
             try perform(.read(request, .linearizable), on: index)
-        case 6..<9: try sendReliable(index, state, own)
-        default: try sendFast(index)
+        case 6 where draw.happens(0.02) && leavers.isEmpty && core().count > 1:
+            try useSessions(index, process)
+            remark = "leave the room"
+            try leave(index)
+            visitors.insert(index)
+        default: try useSessions(index, process)
         }
+    }
+
+    private func useSessions(_ index: Int, _ process: EngineProcess) throws(Violation) {
+        var actions: [String] = []
+        for round: UInt64 in 0..<2 {
+            guard let client = world.nodes[index].process?.client, let room = process.room,
+                !room.sessions.isEmpty
+            else { break }
+            var workload = ClientWorkload(
+                client: client,
+                room: room,
+                process: process.process,
+                permanent: session,
+                draw: draw.stream("client", round)
+            )
+            actions.append(workload.act())
+            for command in client.calls.takeCommands() { try perform(command, on: index) }
+        }
+        remark = actions.joined(separator: "; ")
     }
 
     func write(_ index: Int) throws(Violation) {
@@ -76,69 +98,5 @@ extension EngineRun {
         case .read, .add: break
         }
         history.call(request, action, on: Self.register(key), by: life(index))
-    }
-
-    private func sendReliable(
-        _ index: Int,
-        _ state: RoomSession,
-        _ own: Participant
-    ) throws(Violation) {
-        let channel = Int(draw.next() % UInt64(Self.channels.count))
-        let number = takeNumber()
-        remark = "message \(number) on \(Self.channels[channel])"
-        // Mostly small, sometimes in fragments.
-        let padding = draw.happens(0.1) ? Int(draw.next() % 40_000) : Int(draw.next() % 300)
-        let message = ProbeMessage(
-            sender: life(index),
-            stream: channel,
-            number: number,
-            padding: padding
-        )
-        var receivers: [ParticipantID: Life] = [:]
-        for participant in state.participants where participant.id != own.id {
-            guard let life = lives[participant.process] else { continue }
-            receivers[participant.id] = life
-            let stream = stream(to: life, from: message.sender, channel)
-            reliable.send(number, on: stream)
-            // To a life that is over nothing is owed, nor to a participation that its node knows to
-            // be over while the sender does not yet.
-            if !isAlive(life) { reliable.end { $0 == stream } }
-            if lifecycle.isOver(participant.id, for: life) { reliable.fail(number, on: stream) }
-        }
-        var outbound = OutboundMessage(
-            session: session,
-            channel: Self.channels[channel],
-            payload: message.encoded
-        )
-        outbound.acknowledgeAtOnce = draw.happens(0.3)
-        let request = takeRequest(
-            index,
-            .send(number: number, channel: channel, receivers: receivers)
-        )
-        try perform(.send(request, outbound), on: index)
-    }
-
-    private func sendFast(_ index: Int) throws(Violation) {
-        let key = 1 + Int(draw.next() % 3)
-        let message = ProbeMessage(
-            sender: life(index),
-            stream: key,
-            number: takeNumber(),
-            padding: draw.happens(0.1) ? Int(draw.next() % 4000) : 20
-        )
-        remark = "fast message \(message.number) of key \(key)"
-        var outbound = OutboundMessage(
-            session: session,
-            channel: "pointer",
-            payload: message.encoded
-        )
-        outbound.lane = .fast
-        outbound.key = UInt64(key)
-        let request = takeRequest(index, .send(number: message.number, channel: 0, receivers: [:]))
-        try perform(.send(request, outbound), on: index)
-    }
-
-    func stream(to receiver: Life, from sender: Life, _ channel: Int) -> ReliableOrder.Stream {
-        ReliableOrder.Stream(sender: sender, channel: channel, receiver: receiver)
     }
 }

@@ -3,13 +3,12 @@ import MeshEngine
 import MeshSession
 import MeshWire
 
-/// One run of whole engines: rooms by invitation, a session, values, messages on both lanes.
+/// One run of whole engines: rooms by invitation, shared values, and a client on each node.
 package final class EngineRun: SimulationRun<EngineProcess> {
     enum Request {
         case write(AcknowledgedWrites.Write)
         case compareAndSet(expected: UInt64, value: UInt64)
         case read
-        case send(number: UInt64, channel: Int, receivers: [ParticipantID: Life])
         /// The answer to this one is looked for in ``answers``.
         case control
     }
@@ -31,13 +30,13 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var retries: Set<Int> = []
     /// The last answer to a request that the setup waits for.
     var answers: [UInt64: Event] = [:]
-    var reliable = ReliableOrder()
-    var fast = FastFreshness()
+    /// The leavers that the workload restarts once they have left.
+    var visitors: Set<Int> = []
+    let clients: ClientRecords
     var lifecycle = ParticipantLifecycle()
     var conflicts: ListedConflicts = ListedConflicts()
     let session: SessionID
 
-    static let channels = ["chat", "moves"]
     static let sharedKey = "shared"
 
     override class var start: Instant { .zero + .seconds(6) }
@@ -46,6 +45,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     package override init(_ options: RunOptions, observer: ((TraceEvent) -> Void)? = nil) {
         var stream = SeededGenerator(seed: options.seed).stream("run.session")
         session = SessionID((0..<16).map { _ in UInt8(truncatingIfNeeded: stream.next()) }) ?? .zero
+        clients = ClientRecords(seed: options.seed)
         super.init(options, observer: observer)
     }
 
@@ -61,17 +61,30 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             now: now
         )
         lives[process.process] = life
+        process.client = SimulatedClient(
+            life,
+            node: process.process.nodeID,
+            records: clients,
+            seed: options.seed
+        )
         return process
     }
 
     override func formRoom() throws(Violation) { try makeRoom() }
 
     override func work(_ index: Int) throws(Violation) {
+        if visitors.contains(index), leavers.contains(index),
+            let process = world.nodes[index].process,
+            process.role == nil, unfinishedCall(of: process) == nil
+        {
+            try restart(index)
+        }
         if retries.remove(index) != nil { try rejoin(index) }
         try workOnce(index)
     }
 
     override func handle(_ event: Event, of life: Life) throws(Violation) {
+        if let violation = clients.violation { throw violation }
         try take(event, of: life)
     }
 
@@ -92,11 +105,18 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     }
 
     override func end(_ life: Life) {
+        // order: a set keeps none
+        for (process, owner) in lives where owner == life { clients.ledger.noteCrash(process) }
+        forgetRequests(of: life)
+    }
+
+    func forgetRequests(of life: Life) {
         // order: a filter keeps none
         pending = pending.filter { $0.value.life != life }
-        reliable.end { $0.sender == life || $0.receiver == life }
         joining[life.node] = nil
     }
+
+    override func heal() { clients.isHurried = true }
 
     override func unfinished() -> String? {
         for node in world.nodes where node.process != nil && !leavers.contains(node.index) {
@@ -104,17 +124,46 @@ package final class EngineRun: SimulationRun<EngineProcess> {
                 return "n\(node.index) is running but is not in the room"
             }
         }
-        if let waiting = pending.filter({ !$0.value.request.isSend }).min(by: { $0.key < $1.key }) {
+        if let waiting = pending.min(by: { $0.key < $1.key }) {
             return "\(waiting.value.life) is waiting for a response to request "
                 + "\(waiting.value.request)"
         }
-        return reliable.obstacle
+        return clients.staleValue
+            ?? (clients.sendsLargest ? nil : clients.ledger.obstacle(stayersOnly: true))
+    }
+
+    private func unfinishedCall(of process: EngineProcess?) -> String? {
+        let calls: [ClientCalls.Call] =
+            process?.client?.calls.pending.sorted { $0.key < $1.key }.map(\.value) ?? []
+        return calls.first {
+            // Only the primary side can end a session; elsewhere the API's timeout ends that call.
+            if case .submit(let command) = $0, command.demandsPrimary {
+                process?.isPrimary == true
+            } else {
+                true
+            }
+        }
+        .map { "\($0)" }
+    }
+
+    /// Waits for the calls that end only after a grace period, such as sends to a crashed node.
+    private func finishCalls() throws(Violation) {
+        let limit: Instant = world.time + Limits.grace * 2 + .seconds(5)
+        while let node = world.nodes.first(where: { unfinishedCall(of: $0.process) != nil }) {
+            guard world.time < limit else {
+                let call: String = unfinishedCall(of: node.process) ?? ""
+                throw Violation(ClientCalls.invariant, "\(life(node.index)) waits for \(call)")
+            }
+            try advance(to: world.time + .milliseconds(250))
+        }
+        if let violation = clients.violation { throw violation }
     }
 
     override func finish() throws(Violation) {
-        report.figures.reliable = reliable.deliveredCount
-        report.figures.fast = fast.deliveredCount
-        try reliable.finish()
+        try finishCalls()
+        report.figures.reliable = clients.ledger.readCount
+        report.figures.fast = clients.fast.deliveredCount
+        try clients.ledger.finish()
         for node in world.nodes {
             guard let list = node.process?.room?.conflicts else { continue }
             try conflicts.finish(list, at: life(node.index))
@@ -192,11 +241,5 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     static func number(_ bytes: [UInt8]) -> UInt64? {
         var reader = ByteReader(bytes.raw)
         return try? reader.read(UInt64.self)  // another length is no number of ours
-    }
-}
-
-extension EngineRun.Request {
-    var isSend: Bool {
-        if case .send = self { true } else { false }
     }
 }

@@ -4,6 +4,8 @@ import MeshWire
 ///
 /// node u32 · incarnation u32 · stream u32 · number u64 · zeros.
 struct ProbeMessage: Hashable, Sendable {
+    static let headerBytes: Int = 20
+
     var sender: Life
     /// The channel of a reliable message, the key of a fast one.
     var stream: Int
@@ -12,7 +14,7 @@ struct ProbeMessage: Hashable, Sendable {
     var padding: Int
 
     var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 20 + padding)
+        var writer = ByteWriter(capacity: Self.headerBytes + padding)
         writer.write(UInt32(sender.node))
         writer.write(sender.incarnation)
         writer.write(UInt32(stream))

@@ -156,6 +156,9 @@ package class SimulationRun<Process: MeshProcess> {
     /// Forgets what a life that is over waited for.
     func end(_ life: Life) {}
 
+    /// Ends the faults that the workload itself causes.
+    func heal() {}
+
     /// What is still missing besides one view and equal states; `nil` if nothing.
     func unfinished() -> String? { nil }
 
@@ -274,6 +277,7 @@ package class SimulationRun<Process: MeshProcess> {
 
     private func healPhase() throws(Violation) {
         world.note("heal all")
+        heal()
         world.faults.clear()
         world.drops = nil
         for index in world.nodes.indices { world.slow(index, cost: .zero) }

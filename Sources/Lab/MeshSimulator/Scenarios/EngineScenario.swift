@@ -1,3 +1,4 @@
+import MeshMessaging
 import MeshConsensus
 import MeshEngine
 import MeshSession
@@ -87,10 +88,12 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         case .endSession(let name, let demands):
             return submit(request, .endSession(isExpiry: false), session(name), demands)
         case .send(let name, let text):
-            return .send(
-                request,
-                OutboundMessage(session: session(name), channel: "chat", payload: Array(text.utf8))
+            let message = OutboundMessage(
+                session: session(name),
+                channel: Channel("chat"),
+                payloads: [Array(text.utf8)]
             )
+            return .messaging(.send(request, message))
         case .takeLead(let name):
             return submit(request, .takeLead, session(name), Scenario.Demands())
         case .giveLead(let name, let to):
@@ -149,8 +152,8 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             answer(request, .refused(name(of: failure)))
         case .joined(let request), .left(let request): answer(request, .ok(nil))
         case .joinFailed(let request, let why): answer(request, .refused("\(why)"))
-        case .message: told[life.node].append((world.time, "message"))
-        case .sendOutcome(let request, let report):
+        case .messaging(.received): told[life.node].append((world.time, "message"))
+        case .messaging(.finished(let request, let report)):
             let failure: SendFailure? = report.refusal ?? report.failures.first?.reason
             answer(request, failure.map { .refused("\($0)") } ?? .ok(nil))
         case .roomRecord(let record): records[life.node] = record
@@ -162,7 +165,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             for write in lost { note(life.node, "gave up \(text(write.position))") }
             told[life.node].append((world.time, "discarded"))
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
-            .accepted, .settledInPart, .content, .contentTaken, .peer,
+            .messaging, .attachment, .peer,
             .clock, .versionMismatch:
             break
         }
