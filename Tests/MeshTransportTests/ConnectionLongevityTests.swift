@@ -205,7 +205,7 @@ struct ConnectionLongevityTests {
         link.loss = 0.3
         link.jitter = .milliseconds(10)
         link.rate = 2_000_000
-        var pair = ConnectionPair(link: link)
+        var pair = ConnectionPair(seed: 2, link: link)
         let channel = try pair.left.openChannel(name: [1], class: .normal)
         var most = 0
         for _ in 0..<200 {
