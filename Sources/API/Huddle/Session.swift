@@ -145,7 +145,7 @@ public final class Session: Identifiable, Sendable {
         message.recipients = recipients.inner
         message.expires = deadline
         message.priority = priority.inner
-        message.flags = confirm == .delivered ? .awaited : confirm == .processed ? .receipt : []
+        if confirm != .accepted { message.flags = confirm == .delivered ? .awaited : .receipt }
         let oversized: Int? = payloads.firstIndex { $0.count > OutboundMessage.byteLimit }
         if let oversized { message.payloads.removeSubrange(oversized...) }
         if !message.payloads.isEmpty {

@@ -26,16 +26,16 @@ struct Submission: Sendable {
     /// The part of the queue's allowance that the submission uses until it is accepted.
     var advance: Int = 0
 
-    /// Whether both can be one request.
-    fileprivate func merges(with other: Submission) -> Bool {
-        task == nil && other.task == nil && completions.isEmpty == other.completions.isEmpty
-            && message.session == other.message.session && message.channel == other.message.channel
-            && message.topic == other.message.topic
-            && message.recipients == other.message.recipients
-            && message.priority == other.message.priority
-            && message.expires == other.message.expires
-            && message.key == 0 && other.message.key == 0 && message.payloads.count < 2048
-            && !message.mayBeRejected && !other.message.mayBeRejected
+    /// Appends the payloads of a send that no task awaits, if both can be one request.
+    fileprivate mutating func merge(_ other: OutboundMessage, hasCompletion: Bool) -> Bool {
+        guard task == nil, completions.isEmpty != hasCompletion, message.session == other.session,
+            message.channel == other.channel, message.topic == other.topic,
+            message.recipients == other.recipients, message.priority == other.priority,
+            message.expires == other.expires, message.key == 0, other.key == 0,
+            message.payloads.count < 2048, !message.mayBeRejected, !other.mayBeRejected
+        else { return false }
+        for payload in other.payloads { message.payloads.append(payload) }
+        return true
     }
 }
 
@@ -58,7 +58,19 @@ final class SendQueue: Sendable {
 
     /// Queues a send that somebody is waiting for, or fails it if there is no local participant.
     func post(_ submission: Submission) {
-        guard !append(submission, cost: 0) else { return }
+        let isQueued: Bool = enqueue { state in
+            guard state.open.contains(submission.message.session) else { return false }
+            let last: Int = state.submissions.count - 1
+            if last >= 0, submission.task == nil,
+                state.submissions[last].merge(submission.message, hasCompletion: true)
+            {
+                state.submissions[last].completions += submission.completions
+            } else {
+                state.submissions.append(submission)
+            }
+            return true
+        }
+        guard !isQueued else { return }
         var rejected: Submission = submission
         rejected.complete { _ in .sessionInvalidated }
     }
@@ -66,10 +78,27 @@ final class SendQueue: Sendable {
     /// Queues a send that nobody waits for; returns `false` if the sender must wait instead.
     func postInAdvance(_ message: OutboundMessage) -> Bool {
         // The fast lane drops what it cannot send at once: its allowance is 1,024 messages in 256 batches.
-        let (perByte, perMessage): (Int, Int) =
-            message.channel.lane == .fast ? (12, 2048) : (1, 1024)
+        let (perByte, perMessage, perBatch): (Int, Int, Int) =
+            message.channel.lane == .fast ? (12, 2048, 6144) : (1, 1024, 0)
         let cost: Int = message.payloads.reduce(0) { $0 + perByte * $1.count + perMessage }
-        return !message.mayBeRejected && append(Submission(message: message), cost: cost)
+        guard !message.mayBeRejected else { return false }
+        return enqueue { state in
+            guard state.open.contains(message.session), state.advance + cost <= Self.allowance
+            else {
+                return false
+            }
+            let last: Int = state.submissions.count - 1
+            if last >= 0, state.submissions[last].merge(message, hasCompletion: false) {
+                state.submissions[last].advance += cost
+            } else if state.advance + cost + perBatch <= Self.allowance {
+                state.submissions.append(Submission(message: message, advance: cost + perBatch))
+                state.advance += perBatch
+            } else {
+                return false
+            }
+            state.advance += cost
+            return true
+        }
     }
 
     func take() -> [Submission] {
@@ -89,26 +118,14 @@ final class SendQueue: Sendable {
         }
     }
 
-    private func append(_ new: Submission, cost: Int) -> Bool {
-        let wasEmpty: Bool? = state.withLock { state in
-            let last: Int = state.submissions.count - 1
-            let merges: Bool = last >= 0 && state.submissions[last].merges(with: new)
-            let cost: Int =
-                cost > 0 && !merges && new.message.channel.lane == .fast ? cost + 6144 : cost
-            guard state.open.contains(new.message.session), state.advance + cost <= Self.allowance
-            else { return nil }
-            if merges {
-                state.submissions[last].message.payloads += new.message.payloads
-                if cost == 0 { state.submissions[last].completions += new.completions }
-            } else {
-                state.submissions.append(new)
-            }
-            state.submissions[merges ? last : last + 1].advance += cost
-            state.advance += cost
-            return last < 0
+    /// Runs `append`, and wakes the node if that queued the first submission.
+    @inline(__always)
+    private func enqueue(_ append: (inout State) -> Bool) -> Bool {
+        let (wasEmpty, isQueued): (Bool, Bool) = state.withLock {
+            ($0.submissions.isEmpty, append(&$0))
         }
-        if wasEmpty == true { loop.wake() }
-        return wasEmpty != nil
+        if wasEmpty, isQueued { loop.wake() }
+        return isQueued
     }
 }
 
