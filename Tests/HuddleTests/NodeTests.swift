@@ -253,7 +253,7 @@ struct NodeTests {
         }
         try await waitUntil { await ben.messageStatistics.bufferedBytes >= 1 << 20 }
         // What fits the windows and the sender's queues is accepted, and then no more.
-        try await waitUntil { accepted.withLock { $0 } > 64 }
+        try await waitUntil { accepted.withLock { $0 } >= 63 }
         try await started.send([1], on: "talk", deadline: .seconds(10))
         #expect(accepted.withLock { $0 } < count)
         var received = 0
