@@ -152,7 +152,9 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             answer(request, .refused(name(of: failure)))
         case .joined(let request), .left(let request): answer(request, .ok(nil))
         case .joinFailed(let request, let why): answer(request, .refused("\(why)"))
-        case .messaging(.received): told[life.node].append((world.time, "message"))
+        case .messaging(.received(let batch)):
+            told[life.node].append((world.time, "message"))
+            read(batch, on: life.node)
         case .messaging(.finished(let request, let report)):
             let failure: SendFailure? = report.refusal ?? report.failures.first?.reason
             answer(request, failure.map { .refused("\($0)") } ?? .ok(nil))
@@ -169,6 +171,17 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             .clock, .versionMismatch:
             break
         }
+    }
+
+    /// Reads a batch at once, which returns its credit to the sender.
+    private func read(_ batch: MessageBatch, on node: Int) {
+        let queue = ReadQueue(session: batch.header.session, channel: batch.header.flow.channel)
+        let reader: ReadQueue.Reader = queue.subscribe()
+        queue.append(batch)
+        _ = queue.take(for: reader)
+        queue.consume(reader)
+        guard let report = queue.poll(now: world.time) else { return }
+        world.submit(.messaging(.report(report)), to: node, at: world.time)
     }
 
     private func tell(_ change: RoomEvent, to node: Int) {
