@@ -10,7 +10,8 @@ package struct Proposal: Sendable {
 
 /// Sends proposals to the current arbiter, and commits this participant's decisions.
 ///
-/// The log accepts one answer per move, so a proposal can safely be resent to each new arbiter.
+/// The log accepts one answer per move, so a proposal can safely be resent. It is resent to each new
+/// arbiter, and periodically to the same one, because a merge can discard the arbiter's decision.
 final class Arbitration {
     private struct Decision {
         let request: RequestID
@@ -19,14 +20,27 @@ final class Arbitration {
         var needsSubmission: Bool = true
     }
 
+    private struct Attempt {
+        let request: RequestID
+        let arbiter: ParticipantID
+        let start: Instant
+        var send: Send?
+
+        func needsRepeat(now: Instant) -> Bool {
+            guard let send, send.isFinished else { return false }
+            return !send.report.failures.isEmpty || now >= start + resendInterval
+        }
+    }
+
     private static let pendingLimit: Int = 64
     private static let retryInterval: Duration = .milliseconds(250)
+    private static let resendInterval: Duration = .seconds(5)
 
     private(set) var deadline: Instant?
     private let port: SessionPort
     /// The local proposals; only the first is in progress.
     private var outgoing: [(request: RequestID, payload: [UInt8])] = []
-    private var attempt: (request: RequestID, arbiter: ParticipantID, send: Send?)?
+    private var attempt: Attempt?
     /// At most one proposal per participant, in order of arrival.
     private var incoming: [Proposal] = []
     private var decision: Decision?
@@ -88,7 +102,7 @@ final class Arbitration {
     func advance() {
         guard isActive, let state = port.state else { return }
         let mayRetry: Bool = deadline.map { $0 <= port.now } ?? true
-        if mayRetry, attempt?.send?.report.failures.isEmpty == false { attempt = nil }
+        if mayRetry, attempt?.needsRepeat(now: port.now) == true { attempt = nil }
         sendProposal(in: state)
         func isOpen(_ move: MoveID) -> Bool {
             state.participant(move.participant) != nil && !state.isDecided(move)
@@ -130,7 +144,7 @@ final class Arbitration {
             guard let arbiter = state.arbiter,
                 attempt?.request != request || attempt?.arbiter != arbiter
             else { return }
-            attempt = (request, arbiter, nil)
+            attempt = Attempt(request: request, arbiter: arbiter, start: port.now)
             if arbiter == port.local, let own = state.participant(arbiter) {
                 return enqueue(Proposal(move: move, sender: own, payload: payload))
             }
