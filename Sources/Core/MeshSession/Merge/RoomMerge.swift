@@ -53,6 +53,11 @@ struct RoomMerge {
 
     private func isTheirs(_ process: ProcessID) -> Bool { members.contains(process) }
 
+    /// Whether the process is in the winning view, so that only that branch knows its sessions.
+    private func isOurs(_ process: ProcessID) -> Bool {
+        !isTheirs(process) && ours.member(process)?.isPresent == true
+    }
+
     private mutating func mergeProfiles() {
         for member in theirs.members where isTheirs(member.process) {
             guard let mine = ours.member(member.process),
@@ -65,12 +70,20 @@ struct RoomMerge {
     // MARK: Sessions
 
     private mutating func mergeSessions() {
+        var departures: [RoomPatch.Session] = []
         // First what ends, since that frees its slot for what comes.
         for session in ours.sessions where theirs.session(session.id) == nil {
             // Nobody there knew it, or they ended it.
             guard let before = base?.session(session.id) else { continue }
-            if session.differs(from: before) {
+            // These participants saw the session end, and do not return with it.
+            var changes: RoomPatch.Session = RoomPatch.Session(id: session.id)
+            changes.left = session.participants
+                .filter { isTheirs($0.process) && before.participant($0.id) != nil }
+                .map { .init(participant: $0.id, isRemoval: false) }
+            let remains: Bool = changes.isEmpty || changes.left.count < session.participants.count
+            if session.differs(from: before), remains {
                 surfaceEnding(of: session, isKept: true)
+                if !changes.isEmpty { departures.append(changes) }
             } else {
                 patch.ended.append(session.id)
             }
@@ -82,6 +95,7 @@ struct RoomMerge {
                 bring(session)
             }
         }
+        patch.sessions += departures
     }
 
     /// A session that the winner lacks: it ended it, or never had it.
@@ -103,6 +117,8 @@ struct RoomMerge {
             others.reduce(session.byteCount, { $0 + $1.byteCount }) <= SessionLimits.stateBytes
         else { return drop(session, kept: .init(nil)) }
         if before != nil { surfaceEnding(of: session, isKept: false) }
+        var session: RoomSession = session
+        session.keep(session.participants.filter { !isOurs($0.process) })
         patch.started.append(session)
     }
 
@@ -201,7 +217,8 @@ struct RoomMerge {
             else { continue }
             // Where the process lives decides whether it takes part: it is there, or it was taken
             // out here although nobody there did.
-            let isWinners = mine.participant(of: participant.process) != nil
+            let isWinners =
+                isOurs(participant.process) || mine.participant(of: participant.process) != nil
             guard isTheirs(participant.process) || !isWinners else { continue }
             changes.joined.append(
                 .init(participant: participant.id, process: participant.process)

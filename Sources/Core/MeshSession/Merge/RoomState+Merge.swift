@@ -63,15 +63,13 @@ extension RoomState {
             byteCount + session.byteCount <= SessionLimits.stateBytes
         else { return }
         var session = session
-        let known = session.participants
-        session.participants = known.compactMap { participant in
+        let known: [Participant] = session.participants.compactMap { participant in
             guard let member = member(participant.process) else { return nil }
             var participant = participant
             participant.isPresent = member.isPresent
             return participant
         }
-        if let lead = session.lead, session.participant(lead) == nil { session.lead = nil }
-        session.clearSeats()
+        session.keep(known)
         let index = sessions.firstIndex { session.id < $0.id } ?? sessions.count
         sessions.insert(session, at: index)
         for event in RoomDifference(bringing: session).events { events.append(event) }
@@ -198,5 +196,14 @@ extension RoomState {
     ) throws(CommandRefusal) {
         guard conflicts.conflict(session, subject, key) != nil else { throw .noSuchConflict }
         settle(session, subject, key)
+    }
+}
+
+extension RoomSession {
+    /// Replaces the participants, and frees the lead and the playback seats of those that are gone.
+    mutating func keep(_ remaining: [Participant]) {
+        participants = remaining
+        if let lead, participant(lead) == nil { self.lead = nil }
+        clearSeats()
     }
 }
