@@ -12,8 +12,8 @@ final class OutgoingStream {
 
     /// The cost of the waiting messages that count as accepted.
     private static let sendBuffer: Int = 4 << 20
-    /// The most that is queued for an unresponsive recipient.
-    private static let backlogLimit: Int = 16 << 20
+    /// The most that is queued for an unresponsive recipient; one message cannot fill it.
+    private static let backlogLimit: Int = 2 * Limits.messageBytes
     /// Larger unreliable messages of a messenger do not fit the fast lane, and are retransmitted briefly.
     private static let fastLimit: Int = 16 << 10
     /// The time without progress after which a recipient counts as unresponsive or blocking.
