@@ -39,6 +39,7 @@ extension EngineRun {
         case .merged(let report):
             world.note("merged \(report.loser) into \(report.winner)", node: life.node)
             note(report)
+            lastMerges[life] = (report.position, world.time)
             // A participation that had been taken out may live on the branch that was merged.
             lifecycle.replaceState(of: life)
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .left(let request):
@@ -129,9 +130,22 @@ extension EngineRun {
             .conflictSettled, .attachmentAdded, .attachmentRemoved, .logAppended, .logRolledBack,
             .moveRefused, .playbackChanged:
             break
-        case .conflictFound(let conflict): conflicts.record(conflict, at: life)
+        case .conflictFound(let conflict):
+            conflicts.record(conflict, at: life)
+            noteResolution(conflict, life)
         case .valueChanged(_, _, let stored, _): note(stored)
         }
+    }
+
+    /// Records that a merge may install the value that won a conflict in an earlier merge.
+    ///
+    /// That value replaces the losing one on every branch, including the branch that wrote the latter.
+    private func noteResolution(_ conflict: Conflict, _ life: Life) {
+        guard conflict.subject == .value, let (position, time) = lastMerges[life],
+            time == world.time,
+            case .bytes(let bytes)? = conflict.kept.content, let number = Self.number(bytes)
+        else { return }
+        history.assign(number, to: Self.register(conflict.key), at: position)
     }
 
     /// The log shows where a write takes effect, also where nobody hears of it.

@@ -35,6 +35,8 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     let clients: ClientRecords
     var lifecycle = ParticipantLifecycle()
     var conflicts: ListedConflicts = ListedConflicts()
+    /// The newest merge that each life has applied.
+    var lastMerges: [Life: (position: Position, time: Instant)] = [:]
     let session: SessionID
 
     static let sharedKey = "shared"
