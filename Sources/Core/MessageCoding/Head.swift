@@ -47,6 +47,7 @@ struct Head {
     var major: UInt8 { first & 0xe0 }
 
     /// Reads the head of an item that was checked before.
+    @inline(__always)
     init(trusting bytes: [UInt8], at offset: Int) {
         first = offset < bytes.count ? bytes[offset] : 0
         guard first & 0x1f >= 24 else {
@@ -66,6 +67,7 @@ struct Head {
     }
 
     /// Reads a head; throws unless all of it is there, is of the subset, and is the shortest.
+    @inline(__always)
     init(at offset: Int, in bytes: [UInt8]) throws(Flaw) {
         guard offset < bytes.count else { throw Flaw(.truncated, at: offset) }
         let first = bytes[offset]

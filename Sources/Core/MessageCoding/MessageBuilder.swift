@@ -97,6 +97,15 @@ struct MessageBuilder {
         value(&bytes)
     }
 
+    /// Writes a whole array of scalars.
+    mutating func encode(scalars: [some Scalar], in slot: Slot) throws {
+        open(slot, .array)
+        guard !scalars.isEmpty else { return }
+        try beginElement(of: slot)
+        levels[slot.index].count += scalars.count - 1
+        for scalar in scalars { scalar.append(to: &bytes) }
+    }
+
     /// Writes an entry of a map whose value is one item.
     mutating func encodeEntry(
         of slot: Slot,

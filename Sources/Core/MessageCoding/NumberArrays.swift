@@ -13,10 +13,7 @@ extension ValueEncoder {
 
     private func write(numbers: [some Scalar]?) throws -> Bool {
         guard let numbers else { return false }
-        buffer.builder.open(slot, .array)
-        for number in numbers {
-            try buffer.builder.encodeElement(of: slot) { number.append(to: &$0) }
-        }
+        try buffer.builder.encode(scalars: numbers, in: slot)
         return true
     }
 }

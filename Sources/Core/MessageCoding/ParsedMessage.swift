@@ -47,8 +47,12 @@ final class ParsedMessage {
 
     private func check() throws(Flaw) {
         var open: [Frame] = []
+        open.reserveCapacity(8)
         var offset = 0
+        var items: Int = 0
+        defer { work += items }
         repeat {
+            items += 1
             offset = try checkItem(at: offset, &open)
             while let frame = open.last, frame.remaining == 0 {
                 open.removeLast()
@@ -62,8 +66,8 @@ final class ParsedMessage {
     }
 
     /// Checks the item at `offset`, of a container only its head; answers where the next one is.
+    @inline(__always)
     private func checkItem(at offset: Int, _ open: inout [Frame]) throws(Flaw) -> Int {
-        work += 1
         let head = try Head(at: offset, in: bytes)
         switch head.major {
         case Head.Major.bytes:
