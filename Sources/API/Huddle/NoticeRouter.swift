@@ -4,20 +4,19 @@ import MeshEngine
 import MeshSession
 public import MeshWire
 
-// Notices travel in the shared session, which every node of the room is in, so that the node of
-// `huddle up` shows them too (`40-groupactivities.md` §8).
+// Notices use the room's shared session, so that `huddle up` shows them without joining the activity.
 
 extension Session {
-    /// What participants tell everybody that they did, from now on; ends with the session.
+    /// The notices that participants post from now on, until the session ends.
     ///
-    /// At most five a second of each sender. A reader more than 256 notices behind loses the oldest.
+    /// Each sender is limited to five per second. A reader more than 256 notices behind loses the oldest.
     public var notices: MailboxSequence<Notice> {
         get async { await node.withHub(of: id) { hub, _ in hub.observers.notices.subscribe() } }
     }
 
     /// Tells all nodes of the room that a participant did something in this session.
     ///
-    /// Returns when the notice is on its way.
+    /// Returns when the notice is queued.
     ///
     /// - Parameters:
     ///   - text: What was done, as in "paused the film"; at most 1,024 bytes.
@@ -37,16 +36,16 @@ extension Session {
 }
 
 extension Room {
-    /// Every notice of the room from now on; ends with the node.
+    /// The notices of all sessions from now on, until the node stops.
     ///
-    /// At most five a second of each sender. A reader more than 256 notices behind loses the oldest.
+    /// Each sender is limited to five per second. A reader more than 256 notices behind loses the oldest.
     public func notices() async -> MailboxSequence<Notice> {
         node.notices.broadcast.subscribe()
     }
 
-    /// Answers an invitation; whoever sent it is told, and nobody else.
+    /// Answers an invitation, which notifies only its sender.
     ///
-    /// Does nothing for a notice that is none. Throws ``MessengerError``: an empty `notDelivered` if the sender
+    /// Ignores other kinds of notice. Throws ``MessengerError``: an empty `notDelivered` if the sender
     /// is not in the room any more.
     public func answer(
         _ notice: Notice,
@@ -86,7 +85,7 @@ package struct NoticeRouter: Sendable {
         var recipients = MessageRecipients.all
         if let target {
             let chosen = node.participants(of: shared.id).filter { $0.node == target }
-            // Whoever has left cannot be named as a participant any more.
+            // A node that has left has no participant to report.
             guard !chosen.isEmpty else { throw .notDelivered([:]) }
             recipients = .only(Set(chosen.map(\.participantID)))
         }
@@ -96,7 +95,7 @@ package struct NoticeRouter: Sendable {
             payloads: [NoticeBody(subject: subject, text: text).bytes]
         )
         message.recipients = recipients.inner
-        // Who is out of reach for so long has no use for it any more.
+        // A notice that cannot be delivered by then is out of date.
         message.expires = .seconds(10)
         try await node.send(message, until: .accepted)
     }
@@ -115,7 +114,7 @@ package struct NoticeRouter: Sendable {
         node.registry.hubs.first { $0.id == session }?.observers.notices.send(notice)
     }
 
-    /// Who did it; where that is somebody else than the sender, both are named.
+    /// Names the participant that acted, and also the sender if they differ.
     private func doer(
         _ subject: Notice.Subject,
         _ sender: Participant,

@@ -89,7 +89,7 @@ final class SendTracker {
 }
 
 extension Submission {
-    /// Answers whoever is waiting, once; `error` gives the result up to and including a payload's index.
+    /// Resumes the task and calls the handlers, once; `error` gives the result up to and including a payload's index.
     mutating func complete(error: @escaping @Sendable (Int) -> MessengerError?) {
         task.take()?.continuation.resume(returning: error(.max))
         guard !completions.isEmpty else { return }
