@@ -72,6 +72,23 @@ struct ConnectionRecoveryTests {
         }
     }
 
+    @Test("a packet that arrives behind more gaps than a frame holds is acknowledged")
+    func farReordered() throws {
+        var hand = try Hand()
+        var ping: [UInt8] = []
+        Frame.ping.encode(into: &ping)
+        for number in Array(stride(from: UInt64(10), through: 400, by: 2)) + [3] {
+            try hand.connection.receive(ping.raw, space: 1, number: number, now: hand.now)
+            try hand.flush()
+        }
+        guard case .acknowledgment(let frame)? = hand.sent.last?.first else {
+            Issue.record("the last packet has no acknowledgment")
+            return
+        }
+        #expect(frame.ranges.first == 400...400)
+        #expect(frame.ranges.last == 3...3)
+    }
+
     @Test("the first sample sets the round trip, later ones are smoothed — RFC 9002 §5.3")
     func roundTrip() throws {
         var hand = try Hand()

@@ -65,6 +65,12 @@ struct NumberRanges: Hashable, Sendable {
         if ranges.count > count { ranges.removeFirst(ranges.count - count) }
     }
 
+    /// If there are more than `count` ranges, removes the lowest that holds none of `numbers`.
+    mutating func evict(beyond count: Int, keeping numbers: [UInt64]) {
+        guard ranges.count > count else { return }
+        ranges.remove(at: ranges.firstIndex { !numbers.contains(where: $0.contains) } ?? 0)
+    }
+
     /// Forgets every range that ends at or below `number`, except for the highest one.
     mutating func forget(through number: UInt64) {
         let end = min(partition(number), ranges.count - 1)

@@ -84,6 +84,8 @@ struct PacketSpace: Sendable {
     let identifier: UInt32
 
     var received = NumberRanges()
+    /// The reordered packets that no acknowledgment has named yet.
+    private var late: [UInt64] = []
     var largestReceivedAt = Instant.zero
     /// Packets that wait for an acknowledgment of ours.
     var owedCount = 0
@@ -115,8 +117,12 @@ struct PacketSpace: Sendable {
     ) {
         let previous = received.largest
         let insertion = received.insert(number)
-        received.trim(to: Frame.acknowledgmentRanges + 1)
-        if previous.map({ number > $0 }) ?? true { largestReceivedAt = now }
+        if previous.map({ number > $0 }) ?? true {
+            largestReceivedAt = now
+        } else if late.count < Frame.acknowledgmentRanges / 2 {
+            late.append(number)
+        }
+        received.evict(beyond: Frame.acknowledgmentRanges + 1, keeping: late)
         guard elicits else { return }
         owedCount += 1
         // RFC 9000 §13.2.1: at once when out of order and when a gap opens or closes.
@@ -136,6 +142,7 @@ struct PacketSpace: Sendable {
     mutating func acknowledgmentSent() {
         owedCount = 0
         acknowledgmentDue = nil
+        late.removeAll(keepingCapacity: true)
     }
 
     /// Forgets packets at the front that nothing is awaited of.
