@@ -43,7 +43,9 @@ extension ConsensusCore {
 
     mutating func receivePrevote(_ wanted: Epoch, _ process: ProcessID) {
         guard wanted.proposer == process.tag else { return }
-        let yes = !hasLiveLeader && (role != .joining || isListedLearner)
+        // A leader asks when its view cannot commit, and its own followers must not hold it there.
+        let isFree: Bool = !hasLiveLeader || process == view?.leader
+        let yes = isFree && (role != .joining || isListedLearner)
         if yes, let turn = campaignAt {
             campaignAt = max(turn, now + .milliseconds(100))
         }
