@@ -44,6 +44,8 @@ struct Leading: Sendable {
     var nextHeartbeat: Instant
     /// When those beside the fast successors are due.
     var nextFullHeartbeat: Instant
+    /// When a large view may next be sent a heartbeat only to announce a commit.
+    var nextAnnouncement: Instant = .zero
     var installResend: Instant
     var installInterval: Duration = .milliseconds(12)
     var startedAt: Instant
@@ -194,6 +196,8 @@ extension ConsensusCore {
         if toAll {
             let nextFull = now + heartbeatInterval
             leading?.nextFullHeartbeat = nextFull
+            let nextAnnouncement: Instant = now + heartbeatInterval / 40
+            leading?.nextAnnouncement = nextAnnouncement
         }
         let fast = toAll ? [] : fastSuccessors
         checkQuorum()
@@ -379,7 +383,17 @@ extension ConsensusCore {
             self.leading?.progress.update(progress.process.tag) { $0 = final }
         }
         // News of a commit does not wait for the next heartbeat.
-        if hasNews { sendHeartbeats() }
+        if hasNews { announceCommit() }
+    }
+
+    /// Sends the new commit index; in a large view, the commits of a burst share a heartbeat.
+    private mutating func announceCommit() {
+        guard heartbeatInterval > configuration.heartbeat, let allowed = leading?.nextAnnouncement
+        else { return sendHeartbeats() }
+        guard now < allowed else { return sendHeartbeats() }
+        let due: Instant = min(allowed, leading?.nextHeartbeat ?? allowed)
+        leading?.nextHeartbeat = due
+        leading?.nextFullHeartbeat = due
     }
 
     /// Entries from `first` on, at least one, up to `budget` bytes.
