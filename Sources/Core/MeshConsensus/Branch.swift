@@ -99,18 +99,9 @@ extension ConsensusCore {
         where isWanted: (Position) -> Bool
     ) -> (commands: [MergedCommand], isWhole: Bool) {
         var newestFirst: [MergedCommand] = []
-        var bytes = 0
         var isWhole = true
         func add(_ command: MergedCommand) {
-            guard isWanted(command.position) else { return }
-            bytes += command.command.payload.count + Command.overheadBytes
-            guard bytes <= Self.handedCommandBytes,
-                newestFirst.count < ConsensusLimits.mergedCommands
-            else {
-                isWhole = false
-                return
-            }
-            newestFirst.append(command)
+            if isWanted(command.position) { newestFirst.append(command) }
         }
         for entry in log.entries.reversed() where isWanted(entry.position) {
             switch entry.body {
@@ -134,7 +125,17 @@ extension ConsensusCore {
                 .init(position: waiting.position, command: waiting.command, outcome: .superseded)
             )
         }
-        return (newestFirst.reversed(), isWhole)
+        // Several merge entries can list one command; the oldest has the outcome that took effect.
+        var positions: Set<Position> = []
+        let all: [MergedCommand] = newestFirst.reversed().filter {
+            positions.insert($0.position).inserted
+        }
+        var bytes: Int = 0
+        let kept: Int = all.suffix(ConsensusLimits.mergedCommands).reversed().prefix {
+            bytes += $0.command.payload.count + Command.overheadBytes
+            return bytes <= Self.handedCommandBytes
+        }.count
+        return (all.suffix(kept), isWhole && kept == all.count)
     }
 
     /// What a command did where it stands; `nil` if its effect stands elsewhere.
