@@ -158,6 +158,8 @@ struct ConsensusEndpoint: ~Copyable {
         events: inout [ConsensusProcess.Event]
     ) -> Instant? {
         drain(now)
+        // A follower that has become a leader must not wait out its longer interval.
+        if consensus.role == .leader { nextHello = min(nextHello, now + Self.helloPeriod) }
         for (tag, bytes) in large.due(now) { send(.fragment, bytes, toTag: tag) }
         var deadline = min(nextHello, nextLoss, large.deadline)
         if let due = consensusDeadline { deadline = min(deadline, due) }
