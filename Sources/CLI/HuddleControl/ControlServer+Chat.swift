@@ -1,4 +1,4 @@
-import Huddle
+package import Huddle
 import MeshWire
 
 /// The chat of a node: the newest lines, and whether the node takes part.
@@ -12,12 +12,22 @@ struct ChatRoom {
     /// Whether an attempt to take part is under way.
     var isEntering = false
     var history: [ChatEvent] = []
+    /// The nodes that have left the chat, which happens to one that is away for the grace period.
+    var departed: Set<NodeID> = []
 
     mutating func keep(_ line: ChatEvent) {
         var line: ChatEvent = line
         line.isHistory = true
         history.append(line)
         if history.count > Self.kept { history.removeFirst(history.count - Self.kept) }
+    }
+}
+
+extension ChatReceipt {
+    /// Throws if `text` is too long for a chat message.
+    package static func checkLength(of text: String) throws(ControlFailure) {
+        guard text.utf8.count > 8192 else { return }
+        throw ControlFailure("tooLarge", "a chat message must be at most 8192 bytes", exit: 2)
     }
 }
 
@@ -60,9 +70,7 @@ extension ControlServer {
     // MARK: Chat
 
     func sendChat(_ text: String) async throws -> ChatReceipt {
-        guard text.utf8.count <= 8192 else {
-            throw ControlFailure("tooLarge", "a chat message must be at most 8192 bytes", exit: 2)
-        }
+        try ChatReceipt.checkLength(of: text)
         let session = try await enterChat()
         await waitForListeners(session)
         let own = await session.localParticipant
@@ -70,8 +78,10 @@ extension ControlServer {
         // A member that is away had no chance to enter the chat. One that is present and stays out is a
         // program without a chat, such as a player.
         let listeners: Set<NodeID> = Set(others.map(\.node))
-        let outside = try await requireRoom().shared.participants.filter {
-            !$0.isPresent && !listeners.contains($0.node)
+        let recent: [NodeID] = try await requireRoom().shared.participants.map(\.node)
+        let outside: [Member] = await node.members.filter {
+            !$0.isPresent && !$0.isLocal && !listeners.contains($0.node)
+                && (recent.contains($0.node) || chat.departed.contains($0.node))
         }
         record(ChatEvent(from: node.configuration.displayName, text: text, isLocal: true))
         // Who is away seldom comes back while somebody waits for the prompt.
@@ -90,7 +100,7 @@ extension ControlServer {
         return ChatReceipt(
             delivered: names(others.filter { !missed.contains($0.participantID) }),
             missed: names(others.filter { missed.contains($0.participantID) })
-                + names(outside)
+                + outside.map { shown($0.name, $0.node) }
         )
     }
 
@@ -135,7 +145,11 @@ extension ControlServer {
             case .joined(let participant): announce(.joined, participant)
             case .away(let participant): announce(.away, participant)
             case .returned(let participant): announce(.returned, participant)
-            case .left(let participant): announce(.left, participant)
+            case .left(let participant):
+                announce(.left, participant)
+                chat.departed.insert(participant.node)
+                let members: [NodeID] = await node.members.map(\.node)
+                chat.departed.formIntersection(members)
             case .lead, .profile: break
             }
         }

@@ -7,6 +7,7 @@ import MeshWire
 /// thread, where nothing else runs.
 package final class ControlClient {
     private let socket: UnixClient
+    private let path: String
     private var events: [ControlReply] = []
     /// Called regularly during a wait, which it ends by throwing.
     private let checkInterruption: () throws(ControlFailure) -> Void
@@ -21,6 +22,7 @@ package final class ControlClient {
         path: String,
         checkInterruption: @escaping () throws(ControlFailure) -> Void = {}
     ) throws(ControlFailure) {
+        self.path = path
         self.checkInterruption = checkInterruption
         do {
             socket = try UnixClient(path: path)
@@ -62,7 +64,7 @@ package final class ControlClient {
         do {
             try socket.send(line: line)
         } catch {
-            throw Self.closed
+            throw closed
         }
         return (nextID, op)
     }
@@ -114,18 +116,29 @@ package final class ControlClient {
                 line = try socket.receiveLine(timeout: min(left, .milliseconds(100)))
                 break
             } catch {
-                guard error.isTimeout else { throw Self.closed }
+                guard error.isTimeout else { throw closed }
                 guard SystemClock.now() < deadline else { return nil }
             }
         }
-        guard let line else { throw Self.closed }
+        guard let line else { throw closed }
         return try ControlReply(line)
     }
 
-    private static let closed = ControlFailure(
-        "closed",
-        "the node closed the connection",
-        hint: "the node may have stopped; restart it with 'huddle up --detach'",
-        exit: 4
-    )
+    /// The error for a closed connection; a node that still listens has dropped a slow reader.
+    private var closed: ControlFailure {
+        guard (try? UnixClient(path: path))?.process == process else {
+            return ControlFailure(
+                "closed",
+                "the node closed the connection",
+                hint: "the node may have stopped; restart it with 'huddle up --detach'",
+                exit: 4
+            )
+        }
+        return ControlFailure(
+            "closed",
+            "the node closed the connection because this command fell behind; events were missed",
+            hint: "read the output faster, or redirect it to a file",
+            exit: 4
+        )
+    }
 }

@@ -227,7 +227,9 @@ let commandTable: [CommandSpecification] = [
                 + "or 5 s if a member is away. Without TEXT, prints incoming messages and sends "
                 + "each line you type, until Ctrl-D or Ctrl-C. Exits with status 4 if any "
                 + "member missed a message. A program that is present but has no chat, such as a "
-                + "player, does not count."
+                + "player, does not count.",
+            "A message holds 8192 bytes, and blank lines are skipped. A conversation begins with "
+                + "the last 200 messages that this node has seen.",
         ],
         examples: ["huddle chat 'dinner is ready'"],
         operandCount: 0...1,

@@ -14,15 +14,16 @@ enum ChatCommand {
         let answer = try invocation.ask(.sendChat(text: text), within: .seconds(45))
         try invocation.show(answer) { Style.dim(receipt($0)) }
         let result: ChatReceipt = try answer.decode()
-        return reportMissed(result) || result.delivered.isEmpty
+        return reportMissed(result, text) || result.delivered.isEmpty
             ? ExitCode.unreachable : ExitCode.success
     }
 
     /// Logs an error if a member missed the message, and returns whether one did.
-    private static func reportMissed(_ receipt: ChatReceipt) -> Bool {
+    private static func reportMissed(_ receipt: ChatReceipt, _ text: String) -> Bool {
         guard !receipt.missed.isEmpty else { return false }
         let names: String = receipt.missed.joined(separator: ", ").printable
-        Terminal.log("huddle: the message did not reach \(names): unreachable or not in the chat")
+        let start: String = String(text.prefix(40)).printable + (text.count > 40 ? "…" : "")
+        Terminal.log("huddle: '\(start)' did not reach \(names): unreachable or not in the chat")
         Terminal.log("        run 'huddle peers' to check the connections")
         return true
     }
@@ -55,18 +56,21 @@ enum ChatCommand {
             guard isOpen else { return code }
             let ready = waitReadable([client.descriptor, 0], within: .milliseconds(200))
             guard ready[1] else { continue }
+            let known: Int = typed.count
             isOpen = fill(&typed)
+            guard typed[known...].contains(UInt8(ascii: "\n")) else { continue }
             while let end = typed.firstIndex(of: UInt8(ascii: "\n")) {
                 let line = String(decoding: typed[..<end], as: UTF8.self).trimmed
                 typed.removeSubrange(...end)
                 guard !line.isEmpty else { continue }
                 do {
+                    try ChatReceipt.checkLength(of: line)
                     let reply = try client.ask(.sendChat(text: line), within: .seconds(45))
-                    if reportMissed(try reply.decode()) { code = ExitCode.unreachable }
+                    if reportMissed(try reply.decode(), line) { code = ExitCode.unreachable }
                 } catch {
                     // A conversation goes on after one line that did not get through.
-                    Terminal.log(Style.red(error.message))
                     if error.code == "closed" { throw error }
+                    Terminal.log("huddle: \(error.message)")
                     code = error.exit
                 }
             }
