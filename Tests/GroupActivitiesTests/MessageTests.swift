@@ -166,6 +166,10 @@ struct MessageTests {
                 }
             }
             try await bob.hears("blobs sent")
+            // The transfers can end after 20 positions, and one stall of a process drops most of those.
+            for peer in [ada, bob] {
+                while try await Int(peer.expect("fast ").prefix { $0 != " " }) ?? 0 < 120 {}
+            }
             cyd.tell("cursor stop")
             let last = try #require(Int(try await cyd.expect("cursor rests at ")))
             for peer in party.peers {
