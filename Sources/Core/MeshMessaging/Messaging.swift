@@ -126,10 +126,13 @@ package final class Messaging {
     private func apply(_ report: ReadReport) {
         context.statistics.drops.add(report.drops)
         if report.isReading { inbox.noteReading(report.channel, in: report.session) }
-        let transfer: StateTransfer? = participation(report.session)?.transfer
+        let own: Participation? = participation(report.session)
         for release in report.releases {
-            guard let header = inbox.release(release), release.isRead else { continue }
-            transfer?.noteConsumed(
+            // What an earlier participant of this node read need not be in the current one's state.
+            guard let header = inbox.release(release), release.isRead,
+                header.target == own?.port.local
+            else { continue }
+            own?.transfer.noteConsumed(
                 release.firstSequence...release.envelope.sequence,
                 of: header.flow
             )

@@ -1,0 +1,19 @@
+import MeshSimulator
+import Testing
+
+/// Seeds whose faults no scenario can express; a change of the workload may make them ordinary runs.
+@Suite("Seeds that found faults")
+struct RegressionSeedTests {
+    @Test(
+        "every invariant holds",
+        arguments: [
+            ("a merge discards the arbiter's decision", SimulatedLayer.engine, UInt64(38_351_107)),
+            ("a conflict passes through two merges", .engine, 38_351_114),
+            ("a provider read a message before it rejoined", .engine, 91_085_279),
+            ("a leader's view cannot commit after an adoption", .consensus, 29_963_950),
+        ]
+    )
+    func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {
+        #expect(layer.run(RunOptions(seed: seed)).violation == nil, "\(fault)")
+    }
+}
