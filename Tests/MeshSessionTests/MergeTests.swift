@@ -249,6 +249,21 @@ import Testing
         #expect(other.conflicts.conflicts.map(\.subject) == [.ending])
     }
 
+    @Test(
+        "the winner's writes are listed if the session's last participant left on the losing side"
+    )
+    func writtenAfterTheLastLeft() throws {
+        var split = Split {
+            $0.apply(.startSession(.init(activity: .chess)), session: Bench.other)
+            $0.apply(.join(nonce: 0), session: Bench.other, by: Bench.c)
+        }
+        split.winner.apply(.put(key: "k", value: [1]), session: Bench.other, by: Bench.a)
+        split.loser.apply(.endSession(isExpiry: false), session: Bench.other, by: Bench.c)
+        let room = try split.merge().room
+        #expect(room.session(Bench.other) == nil)
+        #expect(room.conflicts.conflicts.flatMap(\.lost).map(\.content) == [.bytes([1])])
+    }
+
     @Test("activity and lead are the winner's; a lost activity is a conflict")
     func activity() throws {
         var split = Split()

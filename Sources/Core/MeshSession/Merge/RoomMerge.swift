@@ -86,6 +86,7 @@ struct RoomMerge {
                 if !changes.isEmpty { departures.append(changes) }
             } else {
                 patch.ended.append(session.id)
+                listChangedValues(of: session)
             }
         }
         for session in theirs.sessions {
@@ -142,11 +143,16 @@ struct RoomMerge {
                 ]
             )
         )
-        let before: RoomSession? = base?.session(session.id)
-        for entry in session.values.entries where entry.value != before?.values[entry.key] {
-            fates[Slot(session.id, entry.key)] = .conflict
-            list(session.id, entry.key, before?.values[entry.key], kept: nil, lost: entry.value)
-        }
+        for key in listChangedValues(of: session) { fates[Slot(session.id, key)] = .conflict }
+    }
+
+    /// Lists the values written since the fork to a session that ends, and returns their keys.
+    @discardableResult
+    private mutating func listChangedValues(of session: RoomSession) -> [String] {
+        let old: ValueTable? = base?.session(session.id)?.values
+        let keys: [String] = session.values.entries.filter { $0.value != old?[$0.key] }.map(\.key)
+        for key in keys { list(session.id, key, old?[key], kept: nil, lost: session.values[key]) }
+        return keys
     }
 
     /// Both branches started the same in one slot: the values meet in the winner's session.
