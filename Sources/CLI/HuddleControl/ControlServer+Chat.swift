@@ -12,8 +12,6 @@ struct ChatRoom {
     /// Whether an attempt to take part is under way.
     var isEntering = false
     var history: [ChatEvent] = []
-    /// The nodes that have left the chat, which happens to one that is away for the grace period.
-    var departed: Set<NodeID> = []
 
     mutating func keep(_ line: ChatEvent) {
         var line: ChatEvent = line
@@ -78,10 +76,8 @@ extension ControlServer {
         // A member that is away had no chance to enter the chat. One that is present and stays out is a
         // program without a chat, such as a player.
         let listeners: Set<NodeID> = Set(others.map(\.node))
-        let recent: [NodeID] = try await requireRoom().shared.participants.map(\.node)
         let outside: [Member] = await node.members.filter {
             !$0.isPresent && !$0.isLocal && !listeners.contains($0.node)
-                && (recent.contains($0.node) || chat.departed.contains($0.node))
         }
         record(ChatEvent(from: node.configuration.displayName, text: text, isLocal: true))
         // Who is away seldom comes back while somebody waits for the prompt.
@@ -145,11 +141,7 @@ extension ControlServer {
             case .joined(let participant): announce(.joined, participant)
             case .away(let participant): announce(.away, participant)
             case .returned(let participant): announce(.returned, participant)
-            case .left(let participant):
-                announce(.left, participant)
-                chat.departed.insert(participant.node)
-                let members: [NodeID] = await node.members.map(\.node)
-                chat.departed.formIntersection(members)
+            case .left(let participant): announce(.left, participant)
             case .lead, .profile: break
             }
         }
