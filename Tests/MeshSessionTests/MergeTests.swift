@@ -257,7 +257,9 @@ import Testing
             $0.apply(.startSession(.init(activity: .chess)), session: Bench.other)
             $0.apply(.join(nonce: 0), session: Bench.other, by: Bench.c)
         }
-        split.winner.apply(.put(key: "k", value: [1]), session: Bench.other, by: Bench.a)
+        for command in [RoomCommand.join(nonce: 0), .put(key: "k", value: [1]), .leave] {
+            split.winner.apply(command, session: Bench.other, by: Bench.a)
+        }
         split.loser.apply(.endSession(isExpiry: false), session: Bench.other, by: Bench.c)
         let room = try split.merge().room
         #expect(room.session(Bench.other) == nil)
