@@ -66,6 +66,41 @@ import Testing
         #expect(plain == halved)
     }
 
+    @Test(
+        "netem's syntax, and any case and spacing, mean the same",
+        arguments: [
+            ("delay 100ms 10ms", "delay 100ms jitter 10ms"),
+            ("delay 100msec 10msec 0% distribution normal", "delay 100ms jitter 10ms dist normal"),
+            ("rate 10mbit limit 50", "rate 10000000bit/s queue 50pkt"),
+            ("rate 1 Mb/s", "rate 1000000bit/s"), ("rate 1MB/s", "rate 8000000bit/s"),
+            ("loss random 5%", "loss 5%"), ("loss 0 delay 0", ""),
+            ("loss gemodel 1% 10% 70% 0.1%", "ge 1%/10%/70%/0.1%"),
+            ("loss gemodel 10%", "ge 10%/90%/100%/0%"),
+            ("\u{feff}Loss: 5 %;\r\nDELAY\u{a0}20 MS ± 5 ms", "loss 5% delay 20ms jitter 5ms"),
+            ("sudo tc qdisc add dev eth0 root netem delay 1s", "delay 1s"),
+        ]
+    )
+    func spellings(typed: String, meant: String) throws {
+        let parser = try ConditionsParser(typed)
+        #expect(parser.conditions.description == meant)
+        #expect(parser.warnings == [])
+    }
+
+    @Test(
+        "settings that contradict each other or have no effect are reported",
+        arguments: [
+            ("delay 5ms rtt 40ms", "delay and rtt contradict each other; only rtt applies"),
+            (
+                "preset wifi-busy loss 1%",
+                "preset and loss contradict each other; only loss applies"
+            ),
+            ("queue 25pkt", "queue has no effect without rate"),
+        ]
+    )
+    func contradictions(text: String, warning: String) throws {
+        #expect(try ConditionsParser(text).warnings == [warning])
+    }
+
     @Test("loss with a burst length becomes a chain that keeps the mean")
     func bursts() throws {
         let conditions = try LinkConditions(parsing: "loss 10% loss_burst 8")
@@ -87,6 +122,10 @@ import Testing
             ("loss_burst 3", "needs `loss`"), ("bits 65", "64"), ("queue infinite", "40ms"),
             ("delay nanms", "40ms"), ("delay 1e9s", "40ms"), ("dist gamma", "pareto"),
             ("ge 1%", "p/r/h/k"), ("ge 0%/0%", "p/r/h/k"), ("banana", "valid keywords are"),
+            ("loss 0,5%", "decimal point"), ("rate 10mbps", "bytes to tc"),
+            ("loss 5", "add the unit"),
+            ("loss 5% 25%", "correlation"), ("delay 9ms 1ms 25%", "correlation"),
+            ("delay 9ms 1ms jitter 2ms", "twice"), ("reorder 25% gap 5", "not supported"),
         ]
     )
     func refused(text: String, hint: String) {

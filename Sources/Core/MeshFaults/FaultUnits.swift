@@ -2,10 +2,46 @@ import MeshWire
 
 /// The quantities of fault texts and how they are written (`60-lab.md` §2.1).
 package enum FaultUnits {
+    private static let times: [String: Double] = [
+        "ns": 1, "us": 1e3, "µs": 1e3, "μs": 1e3, "usec": 1e3, "usecs": 1e3, "ms": 1e6,
+        "msec": 1e6, "msecs": 1e6, "s": 1e9, "sec": 1e9, "secs": 1e9, "min": 60e9, "h": 3600e9,
+    ]
+    /// Units with a capital letter must match exactly, because the case tells bits from bytes.
+    private static let rates: [String: Double] = [
+        "bit/s": 1, "kbit/s": 1e3, "mbit/s": 1e6, "gbit/s": 1e9,
+        "bit": 1, "kbit": 1e3, "mbit": 1e6, "gbit": 1e9,
+        "kibit": 1024, "mibit": 1_048_576, "gibit": 1_073_741_824,
+        "Kb/s": 1e3, "Mb/s": 1e6, "Gb/s": 1e9,
+        "B/s": 8, "kB/s": 8e3, "KB/s": 8e3, "MB/s": 8e6, "GB/s": 8e9,
+    ]
+    private static let ambiguousRates: [String] = [
+        "bps", "kbps", "mbps", "gbps", "b/s", "kb/s", "mb/s", "gb/s",
+    ]
+    private static let sizes: [String: Double] = [
+        "b": 1, "kb": 1e3, "mb": 1e6, "kib": 1024, "mib": 1_048_576,
+    ]
+
+    /// Whether `word` is the unit of some quantity.
+    package static func isUnit(_ word: some StringProtocol) -> Bool {
+        let word: String = word.lowercased()
+        return (times[word] ?? rates[word] ?? sizes[word]) != nil || ambiguousRates.contains(word)
+            || word == "%" || word == "pkt"
+    }
+
+    /// Joins each number to a unit that follows it as a separate word.
+    package static func joiningUnits(_ words: [Substring]) -> [String] {
+        words.reduce(into: []) { result, word in
+            if result.last?.last?.isNumber == true, isUnit(word) {
+                result[result.count - 1] += word
+            } else {
+                result.append(String(word))
+            }
+        }
+    }
+
     /// A time with its unit, `40ms` or `1.5s`; at most 24 h.
     package static func time(_ text: String, _ key: String) throws(FaultSyntaxError) -> Duration {
-        let units = ["ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9, "min": 60e9, "h": 3600e9]
-        let nanoseconds = try number(text, key, units, "a time such as 40ms")
+        let nanoseconds = try number(text, key, times, "a time such as 40ms")
         guard nanoseconds <= 86_400e9 else {
             throw FaultSyntaxError(key: key, reason: "`\(text)` is over 24h")
         }
@@ -25,12 +61,15 @@ package enum FaultUnits {
     }
 
     /// A rate in bits or bytes per second, decimal; above zero.
-    static func rate(_ text: String, _ key: String) throws(FaultSyntaxError) -> Int64 {
-        let units = [
-            "bit/s": 1.0, "kbit/s": 1e3, "Mbit/s": 1e6, "Gbit/s": 1e9,
-            "B/s": 8, "kB/s": 8e3, "MB/s": 8e6,
-        ]
-        let value = try number(text, key, units, "a rate such as 10Mbit/s")
+    package static func rate(_ text: String, _ key: String) throws(FaultSyntaxError) -> Int64 {
+        let unit: String = String(text.drop { $0.isNumber || $0 == "." })
+        guard rates[unit] != nil || !ambiguousRates.contains(unit.lowercased()) else {
+            throw FaultSyntaxError(
+                key: key,
+                reason: "`\(unit)` means bytes to tc and bits to other tools; write Mbit/s or MB/s"
+            )
+        }
+        let value = try number(text, key, rates, "a rate such as 10Mbit/s")
         guard value >= 1, value <= 1e12 else {
             throw FaultSyntaxError(
                 key: key,
@@ -41,9 +80,8 @@ package enum FaultUnits {
     }
 
     /// A size in bytes, at most 64 MiB.
-    static func size(_ text: String, _ key: String) throws(FaultSyntaxError) -> Int {
-        let units = ["B": 1.0, "kB": 1e3, "MB": 1e6, "KiB": 1024, "MiB": 1_048_576]
-        let value = try number(text, key, units, "a size such as 1280B")
+    package static func size(_ text: String, _ key: String) throws(FaultSyntaxError) -> Int {
+        let value = try number(text, key, sizes, "a size such as 1280B")
         guard value <= 67_108_864 else {
             throw FaultSyntaxError(key: key, reason: "`\(text)` is over 64MiB")
         }
@@ -52,14 +90,14 @@ package enum FaultUnits {
 
     /// A queue limit: a size, a number of datagrams (`25pkt`) or a time.
     static func queue(_ text: String, _ key: String) throws(FaultSyntaxError) -> QueueLimit {
-        if text.hasSuffix("pkt") {
+        if text.lowercased().hasSuffix("pkt") {
             let count = try number(text, key, ["pkt": 1], "a number of datagrams such as 25pkt")
             guard count >= 1, count <= 100_000 else {
                 throw FaultSyntaxError(key: key, reason: "`\(text)` must be from 1pkt to 100000pkt")
             }
             return .packets(Int(count))
         }
-        if text.hasSuffix("B") { return .bytes(try size(text, key)) }
+        if text.lowercased().hasSuffix("b") { return .bytes(try size(text, key)) }
         return .time(try time(text, key))
     }
 
@@ -110,8 +148,12 @@ package enum FaultUnits {
     ) throws(FaultSyntaxError) -> Double {
         let digits = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
         let unit = String(text.dropFirst(digits.count))
-        guard let value = Double(digits), let size = units[unit] else {
-            throw FaultSyntaxError(key: key, reason: "`\(text)` is not \(wanted)")
+        if unit.isEmpty, Double(digits) == 0 { return 0 }
+        guard let value = Double(digits), let size = units[unit] ?? units[unit.lowercased()] else {
+            throw FaultSyntaxError(
+                key: key,
+                reason: "`\(text)` is not \(wanted)" + (unit.isEmpty ? "; add the unit" : "")
+            )
         }
         return value * size
     }

@@ -31,6 +31,18 @@ package struct LinkCounters: Hashable, Sendable {
     package var overflowed: UInt64 = 0
     package var reordered: UInt64 = 0
     package var delivered: UInt64 = 0
+    /// The sum of the delays of what was delivered.
+    package var delay: Duration = .zero
+
+    package mutating func add(_ other: LinkCounters) {
+        for count in [
+            \LinkCounters.submitted, \.cut, \.lost, \.duplicated, \.corrupted, \.overflowed,
+            \.reordered, \.delivered,
+        ] {
+            self[keyPath: count] &+= other[keyPath: count]
+        }
+        delay += other.delay
+    }
 }
 
 /// The faults of one directed link: a datagram and `now` go in, timed deliveries come out.
@@ -98,6 +110,7 @@ package struct LinkFaults: Sendable {
             if let delivery = pass(ordinal, copy: UInt64(copy), byteCount, now) {
                 deliveries.append(delivery)
                 counters.delivered &+= 1
+                counters.delay += delivery.delay
             }
         }
     }

@@ -31,6 +31,8 @@ extension ScenarioParser {
         var head = ""
         for (index, part) in parts.enumerated() {
             var fact = ScenarioWords(part[...], line: words.line)
+            // After an error, the caller learns from the unread words where it is.
+            defer { words.rest = fact.rest + parts[(index + 1)...].joined() }
             if let first = fact.first, Self.factWords.contains(first) {
                 head = first
                 _ = try fact.next("a fact")

@@ -76,11 +76,46 @@ struct ScenarioParser {
     /// Reads one line: a remark, settings, or statements with `;` between them.
     mutating func read(_ line: String, number: Int) throws(ScenarioSyntaxError) {
         for part in Self.withoutRemark(line).split(separator: ";") {
-            var words = ScenarioWords(part, line: number)
-            guard let first = words.first else { continue }
-            if isHeader, try readSettings(&words, first) { continue }
+            try readLeniently(part.split(whereSeparator: \.isWhitespace).map(String.init), number)
+        }
+    }
+
+    /// Reads one statement, and corrects the case or spacing of the words at which that fails.
+    ///
+    /// Names and values keep their case, because only a word that stops the parser is changed.
+    private mutating func readLeniently(_ text: [String], _ line: Int) throws(ScenarioSyntaxError) {
+        guard let failure = attempt(text, line) else { return }
+        let stop: Int = min(text.count - failure.unread, text.count - 1)
+        for index in (max(0, stop - 1)...stop).reversed() {
+            for corrected in ScenarioWords.corrections(of: text, at: index) {
+                guard let next = attempt(corrected, line) else { return }
+                if next.unread < failure.unread { return try readLeniently(corrected, line) }
+            }
+        }
+        throw failure.error
+    }
+
+    /// Reads one statement; on failure, changes nothing and returns how many words were left.
+    private mutating func attempt(
+        _ text: [String],
+        _ line: Int
+    ) -> (error: ScenarioSyntaxError, unread: Int)? {
+        guard let first = text.first else { return nil }
+        var words: ScenarioWords = ScenarioWords(text[...], line: line)
+        let before = (
+            scenario, isHeader, hasEnded, bodies.count, bodies[bodies.count - 1].statements.count
+        )
+        do {
+            if isHeader, try readSettings(&words, first) { return nil }
             isHeader = false
             try readStatement(&words)
+            return nil
+        } catch {
+            (scenario, isHeader, hasEnded) = (before.0, before.1, before.2)
+            if bodies.count == before.3 {
+                bodies[before.3 - 1].statements.removeSubrange(before.4...)
+            }
+            return (error, words.rest.count)
         }
     }
 

@@ -15,7 +15,7 @@ package struct ScenarioSyntaxError: Error, Hashable, Sendable, CustomStringConve
 /// The words of one statement, taken one after the other.
 struct ScenarioWords {
     let line: Int
-    private(set) var rest: ArraySlice<String>
+    var rest: ArraySlice<String>
 
     init(_ text: some StringProtocol, line: Int) {
         self.line = line
@@ -25,6 +25,21 @@ struct ScenarioWords {
     init(_ words: ArraySlice<String>, line: Int) {
         self.line = line
         rest = words
+    }
+
+    /// Returns `words` with the one at `index` in lower case, or joined to its unit or to the rest of its list.
+    static func corrections(of words: [String], at index: Int) -> [[String]] {
+        var lowered: [String] = words
+        lowered[index] = words[index].lowercased()
+        var results: [[String]] = lowered == words ? [] : [lowered]
+        if index + 1 < words.count,
+            FaultUnits.isUnit(words[index + 1]) || words[index].hasSuffix(",")
+        {
+            var joined: [String] = words
+            joined[index] += joined.remove(at: index + 1)
+            results.append(joined)
+        }
+        return results
     }
 
     var isEmpty: Bool { rest.isEmpty }

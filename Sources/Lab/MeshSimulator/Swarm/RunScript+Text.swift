@@ -72,8 +72,13 @@ extension RunScript {
             .enumerated()
         {
             let parts = line.split(separator: "#", maxSplits: 1, omittingEmptySubsequences: false)
-            let words = (parts.first ?? "").split(whereSeparator: { " \t\r".contains($0) })
-                .map(String.init)
+            // Case matters only in rates and in the names of planted bugs.
+            var words: [String] = FaultUnits.joiningUnits(
+                (parts.first ?? "").split { $0.isWhitespace }
+            )
+            if words.first != "planted" {
+                words = words.map { $0.contains("/") ? $0 : $0.lowercased() }
+            }
             guard !words.isEmpty else { continue }
             do {
                 if hasHead {
