@@ -57,25 +57,38 @@ struct DriftTests {
     @Test("the start doubles the window a round; a lost packet left the path too")
     func start() {
         var script = Script()
-        #expect(script.drift.window == 32 * Script.packet)
+        #expect(script.drift.window == 10 * Script.packet)
         script.round(rtt: 0.02)
-        #expect(script.drift.window == 64 * Script.packet)
-        script.round(rtt: 0.02, lost: 10)
-        #expect(script.drift.window == 128 * Script.packet)
-        #expect(script.drift.rate(smoothed: .milliseconds(20)) == 2 * 128 * 1200 / 0.02)
+        #expect(script.drift.window == 20 * Script.packet)
+        script.round(rtt: 0.02)
+        script.round(rtt: 0.02, lost: 2)
+        #expect(script.drift.window == 80 * Script.packet)
+        #expect(script.drift.rate(smoothed: .milliseconds(20)) == 2 * 80 * 1200 / 0.02)
     }
 
     @Test("nobody's window grows while the application has nothing to send")
     func applicationLimited() {
         var script = Script()
         for _ in 0..<5 { script.round(rtt: 0.02, isFull: false, packets: 4) }
-        #expect(script.drift.window == 32 * Script.packet)
-        // Ten seconds later half of a large one is forgotten, never below 32 packets.
+        #expect(script.drift.window == 10 * Script.packet)
+        // Ten seconds later half of a large one is forgotten, never below 10 packets.
         script.round(rtt: 0.02)
         script.round(rtt: 0.02)
         let before = script.drift.window
         for _ in 0..<600 { script.round(rtt: 0.02, isFull: false, packets: 2) }
-        #expect(script.drift.window == max(before / 2, 32 * Script.packet))
+        #expect(script.drift.window == max(before / 2, 10 * Script.packet))
+    }
+
+    @Test("after a second of idleness, the window and the base start afresh")
+    func restart() {
+        var script = Script.cruising(rtt: 0.001, rate: 1e8)
+        var ping = AckSample()
+        (ping.acknowledged, ping.roundTrip) = (48, .milliseconds(1))
+        script.now += .seconds(2)
+        script.drift.take(ping, now: script.now)
+        #expect(script.drift.window == 10 * Script.packet)
+        script.round(rtt: 0.1)
+        #expect(script.drift.mode == .start && abs(script.drift.baseTime - 0.1) < 1e-6)
     }
 
     @Test("the start ends at a queue of a quarter of the base, or when three rounds bring no more")

@@ -78,7 +78,7 @@ extension Drift {
         let limit = max(1.5 * target(ofPackets: max(packets, 16)), baseTime / 4 + 4 * packetTime)
         if delay < target, drain == nil { rival.yielded -= (rival.yielded - size) / 4 }
         rival.yielded = max(rival.yielded, size)
-        let isInVain = rival.yielded > max(4 * size, Double(Self.initialPackets) * packet)
+        let isInVain = rival.yielded > max(4 * size, 32 * packet)
         if delay > limit || isInVain && delay > target {
             rival.rounds += 1
         } else if delay < target {

@@ -37,7 +37,9 @@ struct Drift: Sendable {
     static let backgroundShare = 0.25
     /// The most loss that is taken for the link's own.
     static let randomLossMaximum = 0.6
-    static let initialPackets = 32
+    static let initialPackets = 10
+    /// With no more than this in flight, a connection counts as idle.
+    private static let trickleBytes: Double = 6000
     /// More than any link of ours holds; bounds the memory of sent packets.
     static let maximumBytes = 256 << 20
 
@@ -103,6 +105,8 @@ struct Drift: Sendable {
 
     var rival = Rival()
     var lastFull = Instant.zero
+    /// When more than a trickle was last in flight.
+    private var lastBusy: Instant
     var now = Instant.zero
 
     init(packetBytes: Int, share: Double = 1, now: Instant = .zero) {
@@ -114,6 +118,7 @@ struct Drift: Sendable {
         longBandwidth = .greatest(from: now)
         drained = now
         lastFull = now
+        lastBusy = now
         slice.began = now
     }
 
@@ -171,6 +176,13 @@ struct Drift: Sendable {
     mutating func take(_ sample: AckSample, now: Instant) {
         self.now = now
         let gone = Double(sample.acknowledged + sample.lost)
+        // A ping that left before a burst says nothing about the path that the burst takes.
+        let isPing: Bool = isIdle && gone < Self.trickleBytes / 10
+        if !isPing, Double(sample.inFlight) + gone > min(Self.trickleBytes, size / 2) {
+            lastBusy = now
+        } else if isIdle {
+            return restart(now: now)
+        }
         note(sample)
         if let roundTrip = sample.roundTrip { note(roundTrip: roundTrip.inSeconds) }
         noteRate(sample)
@@ -178,6 +190,9 @@ struct Drift: Sendable {
         switch mode {
         case .start:
             if sample.isFull { size += gone }
+            // On a slow link, the queue would overflow long before the round ends.
+            let delay: Double = (sample.roundTrip?.inSeconds ?? 0) - baseTime
+            if sample.isFull, delay > max(baseTime, 0.03) { leaveStart() }
         case .cruise: cruise(gone, isFull: sample.isFull)
         case .compete: compete(sample, gone)
         }
@@ -192,6 +207,15 @@ struct Drift: Sendable {
         regrowth = max(regrowth, 0.9 * size)
         size = max(size / 2, Self.minimumPackets * packet)
         begin(test: nil)
+    }
+
+    var isIdle: Bool { now.seconds(since: lastBusy) > max(1, 4 * smoothed) }
+
+    /// Forgets the path after an idle period, in which it may have changed (RFC 5681 §4.1).
+    private mutating func restart(now: Instant) {
+        var fresh: Drift = Drift(packetBytes: Int(packet), share: share, now: now)
+        (fresh.tag, fresh.lastBusy, fresh.now) = (tag &+ 1, lastBusy, now)
+        self = fresh
     }
 
     // MARK: Measuring
@@ -297,6 +321,11 @@ struct Drift: Sendable {
         let hasQueue = delay > max(baseTime / 4, 2 * target, 0.0005)
         let hasLoss = slowRounds >= 1 && round.tally.share > quietTally.share + 0.1
         guard hasQueue || slowRounds >= 3 || hasLoss else { return }
+        leaveStart()
+    }
+
+    private mutating func leaveStart() {
+        let rate: Double = bandwidth.value
         randomLoss = min(quietTally.share, 0.3)
         if rate > 0 { size = min(size, rate * baseTime / (1 - randomLoss) + burst.value) }
         mode = .cruise

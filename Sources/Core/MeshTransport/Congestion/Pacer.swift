@@ -10,7 +10,7 @@ struct Pacer: Hashable, Sendable {
     private(set) var filled: Instant
 
     init(packetBytes: Int, now: Instant) {
-        tokens = Double(packetBytes * Drift.initialPackets / 2)
+        tokens = Double(packetBytes * Drift.initialPackets)
         filled = now
     }
 

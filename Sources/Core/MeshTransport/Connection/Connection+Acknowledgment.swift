@@ -12,6 +12,8 @@ extension Connection {
             throw .unsentAcknowledged(largest)
         }
         let isLargestNew = spaces[space].largestAcknowledged.map { largest > $0 } ?? true
+        let previous: UInt64? = spaces[space].largestAcknowledged
+        var arrived: UInt64 = 0
         spaces[space].largestAcknowledged = max(
             spaces[space].largestAcknowledged ?? largest,
             largest
@@ -21,6 +23,7 @@ extension Connection {
         var largestTime: Instant?
         for range in frame.ranges {
             for news in spaces[space].acknowledged.insert(range) {
+                arrived += news.upperBound - news.lowerBound + 1
                 var place = spaces[space].sent.partition { $0.number >= news.lowerBound }
                 while let packet = spaces[space].sent[place], packet.number <= news.upperBound {
                     defer { place += 1 }
@@ -33,10 +36,13 @@ extension Connection {
             }
         }
         spaces[space].acknowledged.trim(to: 4 * Frame.acknowledgmentRanges)
+        let advance: UInt64 = previous.map { max(largest, $0) - $0 } ?? arrived
+        meter.record(sent: advance, arrived: arrived, now: now)
         if isLargestNew, let largestTime {
             let delay = min(Duration.microseconds(Int64(min(frame.delay, 1 << 40))), peerDelay)
             roundTrip.update(now - largestTime, delay: delay, now: now)
             samples.all.roundTrip = roundTrip.latest
+            meter.record(roundTrip: max(roundTrip.latest - delay, .zero))
         }
         detectLost(space, &samples, now: now)
         note(samples.all)

@@ -22,7 +22,9 @@ extension Connection {
         let hasReserve = inFlightBytes < congestion.window + Self.reservePackets * Self.floorBytes
         let hasWindow = inFlightBytes < congestion.window
         // Class control is not paced, and the fast lane may go into debt with the pacer.
-        if !scheduler.isEmpty(.control), isProbe || hasReserve {
+        if !scheduler.isEmpty(.control),
+            isProbe || inFlightBytes < congestion.window + Self.floorBytes
+        {
             writeChannels(.control, &draft, into: &buffer, now: now)
         }
         if !fast.isEmpty, isProbe || hasReserve, isProbe || pacer.isOpen(debt: 4 * Self.floorBytes)

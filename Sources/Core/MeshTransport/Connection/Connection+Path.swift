@@ -5,6 +5,11 @@ extension Connection {
     /// Bytes of frames that every path carries.
     static let floorBytes = Limits.datagramFloorBytes - Limits.sealOverheadBytes
 
+    /// The rate that datagrams are sized for; that of an idle path is unknown.
+    private var sizingRate: Double {
+        mutating get { congestion.isIdle ? 0 : pacingRate }
+    }
+
     /// Writes a probe of the path's size, if one is due and may leave.
     mutating func writePathProbe(
         _ draft: inout PacketDraft,
@@ -17,7 +22,7 @@ extension Connection {
         else { return false }
         let bytes = path.probe(
             maximum: min(configuration.datagramBytes, peerDatagramBytes),
-            rate: pacingRate,
+            rate: sizingRate,
             now: now
         )
         path.isResting = bytes == nil
@@ -45,7 +50,7 @@ extension Connection {
     /// Once a round: the size that suits the rate.
     mutating func fitPackets() {
         path.isResting = false
-        if path.fit(rate: pacingRate) { resizePackets() }
+        if path.fit(rate: sizingRate) { resizePackets() }
     }
 
     /// Tells all who reckon in packets how large they are now.

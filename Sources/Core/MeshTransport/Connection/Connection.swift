@@ -40,7 +40,7 @@ package struct Connection: Sendable {
     static let controlMaximum = 64
     /// Messages with a sequence that the peer may not have delivered, over all channels.
     static let outstandingMaximum = 32_768
-    /// Packets beyond the window that the fast lane and class control may have in flight.
+    /// Packets beyond the window that the fast lane may have in flight; class control gets one.
     static let reservePackets = 8
     /// The machine whose datagrams travel alone: the clock (`20-transport.md` §4.1).
     static let clockMachine: UInt8 = 2
@@ -70,6 +70,7 @@ package struct Connection: Sendable {
     /// The memory of the last ``PacketDraft``'s frames, for the next.
     var draftFrames: [SentFrame] = []
     var roundTrip = RoundTripEstimator()
+    var meter: LinkMeter = LinkMeter()
     var congestion: Drift
     /// The window of the background class, inside the other (§5.5).
     var background: Drift
@@ -183,7 +184,10 @@ package struct Connection: Sendable {
         figures.roundTrip = roundTrip.hasSample ? roundTrip.smoothed : .zero
         figures.roundTripMinimum = roundTrip.hasSample ? roundTrip.minimum : .zero
         figures.jitter = roundTrip.hasSample ? roundTrip.variation : .zero
-        figures.loss = congestion.loss
+        figures.recentRoundTrip = meter.roundTrip?.mean ?? figures.roundTrip
+        figures.recentJitter = meter.roundTrip?.jitter ?? figures.jitter
+        // Without acknowledgments, the meter learns nothing.
+        figures.loss = isQuiet ? 1 : meter.loss
         figures.pacingRate = congestion.rate(smoothed: roundTrip.smoothed)
         figures.windowBytes = congestion.window
         figures.inFlightBytes = inFlightBytes
@@ -191,6 +195,14 @@ package struct Connection: Sendable {
         figures.datagramBytes = path.datagramBytes
         figures.bufferedBytes = Int(clamping: receiveWindow.held)
         return figures
+    }
+
+    /// Sends a PING, unless a packet that asks for an acknowledgment has left since `instant`.
+    package mutating func ping(ifIdleSince instant: Instant) {
+        guard !isQuiet, spaces.allSatisfy({ $0.lastElicitingSent ?? instant <= instant }) else {
+            return
+        }
+        isPingOwed = true
     }
 
     /// Whether nothing was heard for the idle time-out: time for a new handshake.

@@ -8,7 +8,11 @@ public struct TransportStatistics: Hashable, Sendable {
     public var roundTripMinimum: Duration = .zero
     /// The mean deviation of the round-trip time.
     public var jitter: Duration = .zero
-    /// The share of packets declared lost, of the last few hundred.
+    /// The mean round-trip time of the last 4 s.
+    package var recentRoundTrip: Duration = .zero
+    /// The mean difference between consecutive round-trip times of the last 4 s.
+    package var recentJitter: Duration = .zero
+    /// The share of the packets sent in the last 8 s that did not arrive.
     public var loss: Double = 0
     /// Bytes a second the peer acknowledged lately.
     public var deliveryRate: Double = 0

@@ -96,6 +96,16 @@ extension Endpoint {
         return id
     }
 
+    /// Whether a dial that has not failed got any response.
+    package func isAnswered(_ id: DialID) -> Bool {
+        guard let dial = dials.first(where: { $0.id == id }) else { return true }
+        return switch dial.phase {
+        case .hello: false
+        case .first: dial.retries > 0 || dial.mode == .code
+        case .third, .held: true
+        }
+    }
+
     /// Ends a dial in silence, without an event.
     package mutating func cancelDial(_ dial: DialID, now: Instant) {
         guard let found = dials.first(where: { $0.id == dial }) else { return }

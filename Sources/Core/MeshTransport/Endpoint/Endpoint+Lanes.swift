@@ -20,6 +20,21 @@ extension Endpoint {
     /// When an authenticated packet of the peer came last.
     package func lastHeard(of peer: NodeID) -> Instant? { connected(peer)?.lastHeard }
 
+    /// The smoothed round-trip time to the peer plus four deviations, once it is measured.
+    ///
+    /// It is capped by the latest sample, so that it falls as soon as a delay ends.
+    package func roundTripTimeout(to peer: NodeID) -> Duration? {
+        guard let estimate = connected(peer)?.connection.roundTrip, estimate.hasSample else {
+            return nil
+        }
+        return min(estimate.smoothed + estimate.variation * 4, estimate.latest * 4)
+    }
+
+    /// The bytes received on the peer's connection.
+    package func bytesReceived(from peer: NodeID) -> UInt64 {
+        connected(peer)?.connection.counters.bytesReceived ?? 0
+    }
+
     /// The figures of the peer's connection.
     package func statistics(of peer: NodeID) -> TransportStatistics? {
         connected(peer)?.connection.statistics
@@ -84,6 +99,11 @@ extension Endpoint {
         guard let found = connected(peer) else { return }
         found.connection.cancel(token, now: now)
         drain(found, now: now)
+    }
+
+    /// Measures the link to a peer, unless other traffic has done so since `instant`.
+    package mutating func ping(_ peer: NodeID, ifIdleSince instant: Instant) {
+        connected(peer)?.connection.ping(ifIdleSince: instant)
     }
 
     /// Sends one datagram of a machine; false if the peer is not connected or the queue is full.

@@ -31,6 +31,14 @@ extension Endpoint {
         }
     }
 
+    /// Returns the peer whose keys a data packet names, without authenticating the packet.
+    package func sender(of datagram: RawSpan) -> NodeID? {
+        guard let header = DataHeader(datagram),
+            case .keys(let keys)? = indices[header.receiverIndex]
+        else { return nil }
+        return keys.peer
+    }
+
     /// The receive path of `10-security.md` §6: length, index, counter, window, open, window.
     private mutating func receiveData(_ datagram: RawSpan, now: Instant) {
         guard let header = DataHeader(datagram) else {
