@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 2.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 3.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "7ae0bd0e4315a9643881db55ed81aef4")
-        #expect(fingerprint(run.second) == "4238a6d3d1e06e219c290d7c40dc35f6")
-        #expect(fingerprint(run.third) == "134fbe5c6ca4bff83a81db26483fa093")
+        #expect(fingerprint(run.first) == "d8849d41d340f93be88cb96b4d710ee4")
+        #expect(fingerprint(run.second) == "7bc5b01f8ba8fb99062625d8c6db56f5")
+        #expect(fingerprint(run.third) == "0ea070fd2156daa1a2b11a0eacaa75f5")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "446d3ff5ada540788c95592b89283e56")
+        #expect(fingerprint(data) == "7178e756b88d8e7ea748cfad895818a6")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "be13fdb32622a5b7093a49b4eee92803")
+        #expect(fingerprint(hello) == "0f9fa21a71b537bca74ae939c3cd5580")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "1b55e0d4845e93c2f76b97ab48dad92a")
+        #expect(fingerprint(retry) == "149495e2b735b5a951997fb2bb233e49")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "d04d83a1e896980c3f76553151ba9d86")
-        #expect(fingerprint(run.second) == "af9c46426ed68ec5cd0c75cea1594ee5")
-        #expect(fingerprint(run.third) == "f446f66fb6c0a32918505e927446daea")
+        #expect(fingerprint(run.first) == "6f2349f61b9a0f14a062a1f382bd06ea")
+        #expect(fingerprint(run.second) == "7ece1123393265e5f69e8e8deefa1123")
+        #expect(fingerprint(run.third) == "6f60423e1e531dc87f0f753edfea755b")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "0a1f8f2521c11bf0a7acf6ed60a383c7")
+        #expect(fingerprint(data) == "6ce6ce51198de6e58023ed3694e2ab0c")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "e7f667fc056c6d50a55b6ef0f22fa115")
+        #expect(fingerprint(member) == "bda53c88db983e749bedade44ec1bdce")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "641abed11b0e0679fa0cf800ef964864")
+        #expect(fingerprint(joining) == "af40d600032a739e89fea8198757905e")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

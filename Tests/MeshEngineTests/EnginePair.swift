@@ -27,7 +27,7 @@ final class EngineWorld {
     private(set) var nodes: [Node] = []
     /// Every datagram sent so far, in order.
     private(set) var wire: [[UInt8]] = []
-    private var network: VirtualNetwork<(from: Int, to: Int, bytes: [UInt8])>
+    var network: VirtualNetwork<(from: Int, to: Int, bytes: [UInt8])>
     /// The person behind every node, if any.
     private let person: Identity?
     /// The part of datagrams that the network loses.

@@ -43,10 +43,13 @@ import Testing
         let swarms = (1...200).map {
             Swarm(seed: $0, nodes: nil, start: Self.start, duration: .seconds(1), shape: .wide)
         }
-        for kind in Swarm.Class.allCases {
+        let rare: [Swarm.Class] = [.longLinks, .slowLinks]
+        for kind in Swarm.Class.allCases where !rare.contains(kind) {
             let share = swarms.count { $0.classes.contains(kind) }
             #expect((35...120).contains(share), "\(kind): \(share)")
         }
+        let small = (1...200).map { Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil) }
+        for kind in rare { #expect((5...30).contains(small.count { $0.classes.contains(kind) })) }
     }
 
     @Test("a wide run has 1 to 64 nodes by the mix of 30-consensus §16")

@@ -161,9 +161,17 @@ import Testing
         let (network, a, b) = Network.pair()
         let sent = a.endpoint.statistics.sent
         let source = SocketAddress(10, 9, 9, 9, port: 9)
-        var floods = garbage([3, 2, 1, 0, 1, 2, 3, 4, 0, 0, 0, 0, 0, 0, 0, 0], 192, 2000)
+        var floods = garbage(
+            [3, MessageType.version, 1, 0, 1, 2, 3, 4, 0, 0, 0, 0, 0, 0, 0, 0],
+            192,
+            2000
+        )
         floods += garbage([0x10, 0, 0, 0], 100, 2000)
-        floods += garbage([1, 2, 3, 0, 1, 2, 3, 4, 0, 0, 0, 0, 0, 0, 0, 0], 192, 500)
+        floods += garbage(
+            [1, MessageType.version, 3, 0, 1, 2, 3, 4, 0, 0, 0, 0, 0, 0, 0, 0],
+            192,
+            500
+        )
         floods += (0..<400).flatMap { garbage([], $0, 2) }
         for bytes in floods { a.endpoint.receive(bytes.raw, from: source, now: network.now) }
         var batch = DatagramBatch()

@@ -1,5 +1,6 @@
 import MeshCrypto
 import MeshEngine
+import MeshMessaging
 import MeshSession
 import MeshWire
 
@@ -44,7 +45,8 @@ extension Node {
             expected: expected
         )
         let id = newSessionID()
-        let result = try await submit(.startSession(blueprint), session: id, within: .seconds(5))
+        let limit: Duration = .seconds(5) + engine.messaging.roundTrip * 4
+        let result = try await submit(.startSession(blueprint), session: id, within: limit)
             .result
         guard case .merged(let other) = result else { return (Session(id: id, node: self), true) }
         return (Session(id: other, node: self), false)

@@ -47,7 +47,7 @@ extension ConsensusCore {
         let isFree: Bool = !hasLiveLeader || process == view?.leader
         let yes = isFree && (role != .joining || isListedLearner)
         if yes, let turn = campaignAt {
-            campaignAt = max(turn, now + .milliseconds(100))
+            campaignAt = max(turn, now + .milliseconds(100) + largestSlack * 2)
         }
         send(
             .would(

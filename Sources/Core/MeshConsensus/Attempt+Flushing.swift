@@ -75,7 +75,8 @@ extension ConsensusCore {
         guard let attempt, let source = attempt.source, let flushed = attempt.flushed else {
             return
         }
-        self.attempt?.resendAt = now + .milliseconds(20)
+        let interval: Duration = .milliseconds(20) + slack(source.tag) / 2
+        self.attempt?.resendAt = now + interval
         send(
             .fetch(from: flushed.head + 1, previousHash: flushed.headHash),
             to: source,

@@ -179,7 +179,7 @@ extension ConsensusCore {
         guard rejected.tries < 12 else { return abandon() }
         let rank = view?.rank(of: me.tag) ?? 0
         let wait =
-            configuration.stagger * (rank + 1)
+            (configuration.stagger + largestSlack / 2) * (rank + 1)
             + random.duration(in: .zero...(.milliseconds(15)))
         attempt?.enter(.waiting(until: now + wait), now: now)
     }

@@ -147,7 +147,9 @@ extension ConsensusCore {
         case .asking: tickAsking()
         case .preparing: tickPreparing()
         case .flushing:
-            if now - attempt.phaseSince > .milliseconds(300), let source = attempt.source {
+            if let source = attempt.source,
+                now - attempt.phaseSince > .milliseconds(300) + slack(source.tag) * 6
+            {
                 retry(without: [source.tag])
             } else if now >= attempt.resendAt {
                 fetchFlush()
@@ -157,11 +159,11 @@ extension ConsensusCore {
         }
     }
 
-    var resendInterval: Duration { .milliseconds(12) }
+    var resendInterval: Duration { .milliseconds(12) + largestSlack / 8 }
 
     /// Whether a silent process is given up: soon if it was not heard at all, later if it was.
     func isGivenUp(_ tag: UInt64, since: Instant, patience: Duration) -> Bool {
         let heard = links[tag].map { hasWay(to: $0.process) && $0.lastHeard > since } ?? false
-        return now - since > (heard ? max(patience, .milliseconds(300)) : patience)
+        return now - since > (heard ? max(patience, .milliseconds(300)) : patience) + slack(tag) * 2
     }
 }

@@ -50,14 +50,19 @@ extension ConsensusCore {
     /// When the next question for a log is due, or the patience with who was asked ends.
     var nextCatchUpDue: Instant {
         if catchUp != nil, let running = catchUp {
-            return min(running.resendAt, running.lastsUntil)
+            return min(running.resendAt, expiry(of: running))
         }
         return mayJoin && !joinVia.isEmpty ? joinResend : .distantFuture
     }
 
+    /// Allows for several round trips, because a slow link needs them for one large message.
+    private func expiry(of catchUp: CatchUp) -> Instant {
+        catchUp.lastsUntil + slack(catchUp.source.tag) * 6
+    }
+
     mutating func tickCatchUp() {
         guard let running = catchUp else { return }
-        if now > running.lastsUntil {
+        if now > expiry(of: running) {
             catchUp = nil
             joinResend = now
             return
@@ -68,6 +73,11 @@ extension ConsensusCore {
         case .entries: fetchMore()
         case .chunks: requestChunks()
         }
+    }
+
+    private mutating func delayCatchUpRetry(_ base: Duration) {
+        let due: Instant = now + base + (catchUp.map { slack($0.source.tag) / 2 } ?? .zero)
+        catchUp?.resendAt = due
     }
 
     /// The points of my log that a leader may continue, best first.
@@ -86,7 +96,7 @@ extension ConsensusCore {
         guard let running = catchUp else { return }
         catchUp?.phase = .asking
         catchUp?.staged = nil
-        catchUp?.resendAt = now + .milliseconds(50)
+        delayCatchUpRetry(.milliseconds(50))
         send(
             .join(
                 .init(
@@ -171,7 +181,7 @@ extension ConsensusCore {
         if let target = running.target, staged.log.head == target.install.previous.index {
             return finishCatchUp()
         }
-        catchUp?.resendAt = now + .milliseconds(50)
+        delayCatchUpRetry(.milliseconds(50))
         if running.target == nil {
             // A learner tells how far it is; the answer brings more, or the view.
             send(
@@ -302,7 +312,7 @@ extension ConsensusCore {
         guard let running = catchUp, case .chunks(let manifest, let chunks) = running.phase,
             let first = chunks.firstIndex(where: { $0 == nil })
         else { return }
-        catchUp?.resendAt = now + .milliseconds(150)
+        delayCatchUpRetry(.milliseconds(150))
         send(
             .chunkRequest(
                 .init(position: manifest.position, first: UInt32(first), count: 8)
@@ -319,7 +329,8 @@ extension ConsensusCore {
         else { return }
         catchUp?.progressAt = now
         // The lane loses nothing: what was asked for is on its way as long as any of it comes.
-        catchUp?.resendAt = now + .milliseconds(150)
+        delayCatchUpRetry(.milliseconds(150))
+        lastChunk = now
         chunks[Int(chunk.index)] = chunk.bytes
         catchUp?.phase = .chunks(manifest, chunks)
         guard let next = chunks.firstIndex(where: { $0 == nil }) else {

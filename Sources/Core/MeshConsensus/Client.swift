@@ -142,7 +142,7 @@ extension ConsensusCore {
 
     /// How long the leader may take to answer before it is asked again.
     private func clientPatience(_ leader: ProcessID) -> Duration {
-        max(.milliseconds(20), (links[leader.tag]?.timeout ?? .zero) * 2)
+        max(.milliseconds(20), (links[leader.tag]?.timer.timeout ?? .zero) * 2)
     }
 
     /// Sends what is due again, oldest first, at most 64 commands at once.
@@ -185,7 +185,7 @@ extension ConsensusCore {
             client.pending[index].sentAt = now
             client.pending[index].interval = min(
                 max(patience, pending.interval * 2),
-                .milliseconds(240)
+                .milliseconds(240) + slack(leader.tag) * 4
             )
             let command = pending.command
             send(.propose(floor: min(floor, command.sequence), command), to: leader)

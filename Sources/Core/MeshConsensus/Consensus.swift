@@ -73,8 +73,16 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     }
 
     /// Notes that any authenticated packet came from `process`; cheap.
-    package mutating func heard(_ process: ProcessID, now: Instant) {
-        core.heard(process, now: now)
+    ///
+    /// `timeout` is the transport's round-trip timeout, if it has measured one. `isBulk` means that
+    /// a full packet's worth arrived since the last call.
+    package mutating func heard(
+        _ process: ProcessID,
+        timeout: Duration? = nil,
+        isBulk: Bool = false,
+        now: Instant
+    ) {
+        core.heard(process, timeout: timeout, isBulk: isBulk, now: now)
     }
 
     /// Takes a message that `process` sent; what does not decode is counted and dropped.
@@ -106,7 +114,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Leaves gracefully; a leader hands over first.
     ///
-    /// Ends with `.left`, at the latest after 1 s.
+    /// Ends with `.left`, at the latest after 1 s and a few round trips.
     package mutating func leave(now: Instant) { core.leave(now: now) }
 
     /// Removes a kicked process; only the leader acts on it, so every replica may call it.
@@ -142,6 +150,8 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var view: View? { core.view }
     /// The leader of ``view``.
     package var leader: ProcessID? { core.view?.leader }
+    /// When a joiner last made progress: it received part of a snapshot, or installed a view.
+    package var lastJoinProgress: Instant { max(core.lastChunk, core.viewSince) }
     /// What this process is.
     package var role: Role { core.role }
     /// Whether the view is primary and known to have committed.

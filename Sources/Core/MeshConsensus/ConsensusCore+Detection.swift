@@ -35,22 +35,37 @@ extension ConsensusCore {
         return configuration.heartbeat
     }
 
-    /// W: silence after which probing starts.
-    var probeStart: Duration { awaitedInterval * 3 / 2 }
+    /// The slack of the link to `tag`.
+    func slack(_ tag: UInt64) -> Duration {
+        links.index(of: tag).map { links.values[$0].slack(now: now) } ?? .zero
+    }
 
-    /// D towards a member: its start by the view's size, raised by false suspicions and own health.
-    func detection(_ link: Link?) -> Duration {
+    /// W: silence after which probing starts.
+    func probeStart(_ tag: UInt64) -> Duration { awaitedInterval * 3 / 2 + slack(tag) / 2 }
+
+    /// D on a LAN: its start by the view's size, raised by `caution` and own health.
+    private func baseDetection(caution: Double = 1) -> Duration {
         let count = view?.members.count ?? 1
         let start =
             count <= 2
             ? configuration.detectionPair
-            : max(configuration.detection, probeStart + .milliseconds(150))
-        let factor = (link?.factor(now: now) ?? 1) * Double(1 + health)
+            : max(configuration.detection, awaitedInterval * 3 / 2 + .milliseconds(150))
+        let factor = caution * Double(1 + health)
         guard factor > 1 else { return start }
         return min(
             .nanoseconds(Int64(Double(start.wholeNanoseconds) * factor)),
             configuration.detectionMaximum
         )
+    }
+
+    /// D towards a member, or without one, towards the most distant process.
+    func detection(_ link: Link?) -> Duration {
+        guard let link else {
+            return baseDetection() + largestSlack * 2
+                + links.values.reduce(.zero) { max($0, $1.detector.queueAllowance(now: now)) }
+        }
+        return baseDetection(caution: link.detector.caution(now: now)) + link.timer.slack * 2
+            + link.detector.queueAllowance(now: now)
     }
 
     /// Whether anyone but `tag` was heard since `instant`; if nobody was, I am the suspect.
@@ -82,7 +97,7 @@ extension ConsensusCore {
     /// Milliseconds since my leader was heard, for probe answers.
     private var leaderAge: UInt16 {
         guard let view, let link = links[view.epoch.proposer] else { return isLeading ? 0 : .max }
-        return UInt16(clamping: Int64((now - link.inView).milliseconds))
+        return UInt16(clamping: Int64((now - link.detector.lastResponse).milliseconds))
     }
 
     /// Whether a live leader holds me, so that others' attempts are vetoed.
@@ -90,19 +105,20 @@ extension ConsensusCore {
         guard let view, isMember, isActive, !isDistrusted(view.epoch.proposer) else { return false }
         if let leading { return leading.hasQuorum && isViewCommitted && departure == nil }
         guard leaderHasQuorum, let link = links[view.epoch.proposer] else { return false }
-        let silence = now - link.inView
+        let silence = now - link.detector.lastResponse - link.timer.slack
         // Whoever hears the leader seldom believes the fast successors, who have probed it meanwhile.
         if awaitedInterval > configuration.heartbeat, health == 0 {
             return silence < max(configuration.detection - .milliseconds(100), awaitedInterval)
                 + .milliseconds(50)
         }
-        return silence < detection(nil) - .milliseconds(100)
+        return silence < baseDetection() - .milliseconds(100)
     }
 
     // MARK: Time
 
     /// Own health and marks of shaky links.
     mutating func tickLocal() {
+        largestSlack = links.values.reduce(.zero) { max($0, $1.slack(now: now)) }
         if health > 0, now - healthAt >= .seconds(1) {
             health -= 1
             healthAt = now
@@ -126,7 +142,7 @@ extension ConsensusCore {
         let isLeading = isLeading
         for tag in view.tags where tag != me.tag && (isLeading || tag == view.epoch.proposer) {
             guard let index = links.index(of: tag) else { continue }
-            let isShaky = now - links.values[index].inView > .milliseconds(150)
+            let isShaky = now - links.values[index].detector.lastResponse > .milliseconds(150)
             if isShaky != links.values[index].isShaky {
                 links.update(tag) { $0.isShaky = isShaky }
                 output.events.append(.linkShaky(links.values[index].process, isShaky: isShaky))
@@ -140,16 +156,15 @@ extension ConsensusCore {
         // A follower that has promised watches nobody before its patience ends.
         let isLeading = isLeading
         let isPatient = !isLeading && promised > view.epoch && now < nextPatienceDue
-        let probeStart = probeStart
         var next = Instant.distantFuture
         for tag in view.tags where tag != me.tag && (isLeading || tag == view.epoch.proposer) {
             guard let index = links.index(of: tag) else { continue }
-            let late = links.values[index].inView + probeStart
+            let late = links.values[index].detector.lastResponse + probeStart(tag)
             guard late <= now else {
                 next = min(next, late)
                 continue
             }
-            next = min(next, now + .milliseconds(isPatient ? 20 : 5))
+            next = min(next, now + .milliseconds(isPatient ? 20 : 5) + slack(tag) / 16)
         }
         return next
     }
@@ -160,25 +175,30 @@ extension ConsensusCore {
     mutating func monitor(_ process: ProcessID, vouching: Duration) -> Bool {
         guard let index = links.index(of: process.tag) else { return true }
         let link = links.values[index]
-        let silence = now - max(link.inView, viewSince)
-        guard silence > probeStart else {
-            if link.probes > 0 { links.update(process.tag) { $0.probes = 0 } }
+        let silentSince: Instant = max(link.detector.lastResponse, viewSince)
+        let silence = now - silentSince
+        guard silence > probeStart(process.tag) else {
+            if link.detector.probeCount > 0 {
+                links.update(process.tag) { $0.detector.stopProbing() }
+            }
             return false
         }
-        if now >= link.nextProbe || link.probes == 0 { probe(process, link) }
+        probeIfDue(process)
         let limit = detection(link)
         guard silence > limit else { return false }
-        if now - link.vouched < limit, silence < vouching { return false }
+        if link.detector.isVouchedFor(since: now - limit), silence < vouching { return false }
         if (view?.members.count ?? 1) >= 3, silence < limit * 3,
-            !hearsOthers(than: process.tag, since: max(link.inView, viewSince) + probeStart)
+            !hearsOthers(than: process.tag, since: silentSince + probeStart(process.tag))
         {
             return false
         }
         return true
     }
 
-    /// One step of the burst: a direct probe, and helpers at the first and the fifth.
-    private mutating func probe(_ process: ProcessID, _ link: Link) {
+    private mutating func probeIfDue(_ process: ProcessID) {
+        var due: FailureDetector.Probe?
+        links.update(process.tag) { due = $0.detector.takeProbe(slack: $0.timer.slack, now: now) }
+        guard let due else { return }
         let message = Message.Probe(
             nonce: random.next(),
             target: process.tag,
@@ -186,19 +206,15 @@ extension ConsensusCore {
             hasQuorum: leaderHasQuorum
         )
         sendDirectly(.probe(message), to: process)
-        if link.probes == 0 || link.probes == 4 || link.probes % 8 == 7 {
-            for helper in helpers(for: process) { sendDirectly(.probeRequest(message), to: helper) }
-        }
-        let interval: Duration = .milliseconds(link.probes < 5 ? 10 : 25)
-        links.update(process.tag) {
-            $0.probes += 1
-            $0.nextProbe = now + interval
-        }
+        guard due == .directAndHelpers else { return }
+        for helper in helpers(for: process) { sendDirectly(.probeRequest(message), to: helper) }
     }
 
     /// Asks helpers for one that was not heard for W, beside every burst.
     mutating func askHelpers(for process: ProcessID) {
-        guard let link = links[process.tag], !link.isDeaf, now - link.directAt > probeStart else {
+        guard let link = links[process.tag], !link.isDeaf,
+            now - link.directAt > probeStart(process.tag)
+        else {
             return
         }
         let message = Message.Probe(
@@ -243,15 +259,15 @@ extension ConsensusCore {
         // A leader without a quorum is as good as none, where only a quorum goes on.
         let isUseless =
             role == .suspended && joinVia.isEmpty || isDistrusted(leader.tag)
-        guard monitor(leader, vouching: .seconds(1)) || isUseless else {
+        guard monitor(leader, vouching: .seconds(1) + slack(leader.tag) * 4) || isUseless else {
             campaignAt = nil
             return
         }
         let rank =
             view.members.filter { $0.process.tag != leader.tag }
             .firstIndex { $0.process == me } ?? 0
-        let step = max(configuration.stagger, (links[leader.tag]?.timeout ?? .zero) / 2)
-        let turn = campaignAt ?? now + min(step, .milliseconds(60)) * rank
+        let step = max(configuration.stagger, (links[leader.tag]?.timer.timeout ?? .zero) / 2)
+        let turn = campaignAt ?? now + (min(step, .milliseconds(60)) + slack(leader.tag) / 2) * rank
         campaignAt = turn
         guard now >= turn else { return }
         campaignAt = nil
@@ -263,12 +279,12 @@ extension ConsensusCore {
 
     /// How long a promiser waits for INSTALL before it suspects again.
     var installPatience: Duration {
-        let roundTrip = links[promised.proposer]?.timeout ?? .zero
+        let roundTrip = links[promised.proposer]?.timer.timeout ?? .zero
         // A round trip measured across a sleep says nothing of the next one.
         return min(
             max(.milliseconds(300), roundTrip * 4 + .milliseconds(100)),
             configuration.detectionMaximum
-        )
+        ) + largestSlack * 3
     }
 
     /// Probes one random member every 200 ms, so that links are known before they are needed.
@@ -323,7 +339,7 @@ extension ConsensusCore {
                 target: probe.target,
                 nonce: probe.nonce,
                 mine: mine,
-                expires: now + .milliseconds(60)
+                expires: now + .milliseconds(60) + slack(probe.target)
             )
         )
         sendDirectly(
@@ -358,16 +374,16 @@ extension ConsensusCore {
         if probe.target == process.tag {
             if !isRelayed { noteTwoWay(process.tag) }
             leading?.progress.update(process.tag) { $0.respondedAt = now }
-            if isLeading { links.update(process.tag) { $0.inView = now } }
+            if isLeading { links.update(process.tag) { $0.detector.recordResponse(now: now) } }
             let sentAt = Instant(nanoseconds: Int64(bitPattern: probe.nonce))
             // Random probes carry their time as nonce; others measure nothing.
-            if sentAt <= now, now - sentAt < .seconds(3) {
-                links.update(process.tag) { $0.measured(now - sentAt) }
+            if sentAt <= now, now - sentAt < .seconds(4) {
+                links.update(process.tag) { $0.timer.record(now - sentAt) }
             }
         } else {
             // A helper vouches for a member that I cannot reach; in vain for a leader without quorum.
             if followsMajority, probe.target == view?.epoch.proposer, !probe.hasQuorum { return }
-            links.update(probe.target) { $0.vouched = now }
+            links.update(probe.target) { $0.detector.recordVouch(now: now) }
             if !isRelayed { noteVouched(probe.target, by: process) }
         }
     }

@@ -62,25 +62,19 @@ extension ConsensusCore {
         leader.leaving = (old?.leaving ?? []).filter { next.contains($0) }
         leader.expelled = (old?.expelled ?? []).filter { next.contains($0) }
         for member in members where member.process.tag != me.tag {
-            let promise = attempt.promises[member.process.tag]
             leader.progress[member.process.tag] = Progress(
                 process: member.process,
-                next: start.index,
+                replication: ReplicationProgress(match: 0, now: now),
                 respondedAt: now,
                 progressAt: now,
-                sentAt: now,
                 promised: epoch
             )
             touchLink(member.process)
-            if let promise, promise.head.index < install.previous.index {
-                leader.progress.update(member.process.tag) { $0.match = promise.head.index }
-            }
             dropLearners(of: member.process.nodeID)
         }
         leading = leader
         resendInstall()
         sendMissing(attempt)
-        leading?.progress.updateAll { $1.match = 0 }
         updateCommit()
     }
 
@@ -133,7 +127,7 @@ extension ConsensusCore {
         for member in old?.members ?? [] where !next.contains(member.process) {
             let isDeparted = next.departed.contains(member.process)
             links.update(member.process.tag) {
-                $0.evictedAt = isDeparted ? nil : now
+                if !isDeparted { $0.detector.evict(now: now) }
                 $0.nextBeacon = now + .milliseconds(200)
                 $0.isShaky = false
             }
@@ -143,11 +137,7 @@ extension ConsensusCore {
             if links[member.process.tag]?.isReachable != true {
                 output.events.append(.contactWanted(member.process))
             }
-            links.update(member.process.tag) {
-                $0.inView = now
-                $0.probes = 0
-                $0.evictedAt = nil
-            }
+            links.update(member.process.tag) { $0.detector.admit(now: now) }
         }
         output.events.append(.viewInstalled(next))
         if old?.leader != next.leader || old == nil {
@@ -170,10 +160,10 @@ extension ConsensusCore {
 
     mutating func resendInstall() {
         guard let leader = leading, let view else { return }
-        leading?.installResend = now + leader.installInterval
+        leading?.installResend = now + leader.installInterval + largestSlack / 4
         // A large one travels on the reliable lane: again only in case a connection was lost.
         let isLarge = leader.install.isLarge
-        if isLarge { leading?.installResend = now + .seconds(2) }
+        if isLarge { leading?.installResend = now + .seconds(2) + largestSlack }
         if now - leader.startedAt > .milliseconds(100) {
             leading?.installInterval = min(leader.installInterval * 2, .milliseconds(100))
         }
@@ -183,7 +173,7 @@ extension ConsensusCore {
             send(.install(leader.install), to: leader.progress.values[index].process)
         }
         for process in leader.outside where !leader.outsideInstalled.contains(process.tag) {
-            if now - leader.startedAt < .seconds(1) {
+            if now - leader.startedAt < .seconds(1) + largestSlack * 2 {
                 isDone = false
                 send(.install(leader.install), to: process, epoch: view.epoch)
             }
@@ -267,13 +257,12 @@ extension ConsensusCore {
             return updateCommit()
         }
         guard leader.progress[process.tag] != nil else { return }
-        links.update(process.tag) { $0.inView = now }
+        links.update(process.tag) { $0.detector.recordResponse(now: now) }
         leading?.progress.update(process.tag) {
             $0.respondedAt = now
             if !$0.isInstalled {
                 $0.isInstalled = true
-                $0.match = leader.install.head
-                $0.next = leader.install.head + 1
+                $0.replication = ReplicationProgress(match: leader.install.head, now: now)
                 $0.progressAt = now
                 $0.told = 0
             }

@@ -5,31 +5,18 @@ struct Progress: Sendable {
     var process: ProcessID
     /// Whether it answered INSTALLED for this view.
     var isInstalled = false
-    /// It holds the log up to here.
-    var match: UInt64 = 0
-    /// The next entry to send it.
-    var next: UInt64
+    var replication: ReplicationProgress
     var respondedAt: Instant
     /// When it last moved: matched more, or asked for more while it catches up.
     var progressAt: Instant
     /// The highest heartbeat it answered.
     var answered: UInt32 = 0
-    /// Its head in the heartbeat answer before, to notice what was lost.
-    var lastHead: UInt64 = 0
-    var sentAt: Instant
     /// The commit it was told.
     var told: UInt64 = 0
     var promised: Epoch
-    /// When the last retransmission began.
-    var rewoundAt: Instant?
+    var lastHeartbeat: Instant = .zero
 
-    /// Retransmits from `index`, at most once per round trip: a gap that is reported sooner was
-    /// seen before the last retransmission arrived.
-    mutating func rewind(to index: UInt64, roundTrip: Duration, now: Instant) {
-        guard index < next, rewoundAt.map({ now - $0 > roundTrip }) ?? true else { return }
-        next = index
-        rewoundAt = now
-    }
+    var match: UInt64 { replication.match }
 }
 
 /// Leading one view: from the own INSTALL on until the view changes.
@@ -131,11 +118,14 @@ extension ConsensusCore {
         // On the way into another view: what happens to mine is no concern any more.
         guard attempt == nil, catchUp?.target == nil else { return }
         var suspects: [UInt64] = []
+        let vouching: Duration = detection(nil) * 2
         for index in 0..<(leading?.progress.count ?? 0) {
             guard let progress = leading?.progress.values[index] else { break }
-            if monitor(progress.process, vouching: detection(nil) * 2) {
+            if monitor(progress.process, vouching: vouching) {
                 suspects.append(progress.process.tag)
-            } else if !progress.isInstalled, now - progress.progressAt > .seconds(4) {
+            } else if !progress.isInstalled,
+                now - progress.progressAt > .seconds(4) + slack(progress.process.tag) * 2
+            {
                 suspects.append(progress.process.tag)
             }
         }
@@ -157,7 +147,9 @@ extension ConsensusCore {
     /// Whether my view cannot commit any more: all have installed it, but it is primary by the promise
     /// of one who leaves and never did.
     private var isStuck: Bool {
-        guard let leading, !isViewCommitted, now - leading.startedAt > .seconds(1) else {
+        guard let leading, !isViewCommitted,
+            now - leading.startedAt > .seconds(1) + largestSlack * 2
+        else {
             return false
         }
         return leading.progress.values.allSatisfy(\.isInstalled)
@@ -213,15 +205,19 @@ extension ConsensusCore {
             sentAt: UInt64(bitPattern: now.nanoseconds),
             echoed: 0
         )
+        let told: UInt64 = commit
         for index in 0..<(leading?.progress.count ?? 0) {
-            if let process = leading?.progress.values[index].process,
-                toAll || fast.contains(process.tag)
-            {
-                send(.heartbeat(beat), to: process)
+            guard let progress = leading?.progress.values[index],
+                toAll || fast.contains(progress.process.tag)
+            else { continue }
+            // The timeouts of a slow link leave room for fewer heartbeats, which spares its capacity.
+            let gap: Duration = min(slack(progress.process.tag) / 2, .milliseconds(150))
+            guard progress.told < told || now - progress.lastHeartbeat >= gap else { continue }
+            send(.heartbeat(beat), to: progress.process)
+            leading?.progress.update(progress.process.tag) {
+                ($0.told, $0.lastHeartbeat) = (told, now)
             }
         }
-        let told = commit
-        leading?.progress.updateAll { if toAll || fast.contains($0) { $1.told = told } }
     }
 
     mutating func receiveHeartbeat(_ beat: Message.Heartbeat, _ process: ProcessID) {
@@ -264,8 +260,8 @@ extension ConsensusCore {
         guard let view, let known = leading?.progress[process.tag] else { return }
         let sentAt = Instant(nanoseconds: Int64(bitPattern: beat.echoed))
         links.update(process.tag) {
-            $0.inView = now
-            if sentAt <= now { $0.measured(now - sentAt) }
+            $0.detector.recordResponse(now: now)
+            if sentAt <= now { $0.timer.record(now - sentAt) }
         }
         // Answers may overtake one another; the promise of the newest counts.
         let isNewest = beat.sequence >= known.answered
@@ -280,11 +276,9 @@ extension ConsensusCore {
             counterSeen = max(counterSeen, beat.promised.counter)
         } else if known.isInstalled, beat.head <= log.head {
             matched(process.tag, beat.head)
-            let isStalled = beat.head < log.head && beat.head == known.lastHead
-            let roundTrip: Duration = links[process.tag]?.timeout ?? .zero
+            let timeout: Duration = links[process.tag]?.timer.timeout ?? .zero
             self.leading?.progress.update(process.tag) {
-                $0.lastHead = beat.head
-                if isStalled { $0.rewind(to: $0.match + 1, roundTrip: roundTrip, now: now) }
+                $0.replication.recordHead(beat.head, asOf: sentAt, timeout: timeout, now: now)
             }
         } else if !known.isInstalled, beat.head > 0, let install = leading?.install,
             install.isLarge
@@ -295,201 +289,12 @@ extension ConsensusCore {
         completeReads()
     }
 
-    // MARK: Replication
-
-    /// When what was sent and not acknowledged goes out again.
-    private func resendDue(_ progress: Progress) -> Instant {
-        let wait = (links[progress.process.tag]?.timeout ?? .milliseconds(5)) * 2
-        // Who says nothing at all is not pressed.
-        let isHeard = progress.sentAt - progress.respondedAt < .milliseconds(150)
-        return progress.sentAt + (isHeard ? wait : wait + .milliseconds(20))
-    }
-
-    /// The next time that a member lacks an answer long enough to be sent something again.
-    var nextReplicationDue: Instant {
-        guard let members = leading?.progress.values else { return .distantFuture }
-        var next = leading?.installResend ?? .distantFuture
-        let head = log.head
-        for index in members.indices
-        where members[index].match < head && members[index].isInstalled {
-            next = min(next, resendDue(members[index]) + .nanoseconds(1))
-        }
-        return next
-    }
-
-    /// Whether all members that installed the view have the log and know the commit, as at most polls.
-    private var isReplicated: Bool {
-        guard let members = leading?.progress.values else { return true }
-        let head = log.head
-        return members.allSatisfy {
-            !$0.isInstalled || $0.match == head && $0.next > head && $0.told >= commit
-        }
-    }
-
-    /// Sends what members lack, as much as the window allows; called once a poll.
-    mutating func replicate() {
-        guard isActive, !isReplicated, let view else { return }
-        var hasNews = false
-        for index in 0..<(leading?.progress.count ?? 0) {
-            guard var progress = leading?.progress.values[index], progress.isInstalled else {
-                continue
-            }
-            if progress.next > log.head, progress.match == log.head {
-                hasNews = hasNews || progress.told < commit
-                continue
-            }
-            // What was sent and not acknowledged for long goes out again.
-            if progress.match < log.head, progress.next > progress.match + 1,
-                now > resendDue(progress)
-            {
-                progress.next = progress.match + 1
-                progress.rewoundAt = now
-            }
-            guard progress.next > log.base.index else {
-                // Compacted away: the member is dropped and comes back by snapshot.
-                self.leading?.progress.update(progress.process.tag) {
-                    $0.isInstalled = false
-                    $0.progressAt = .zero - .seconds(10)
-                }
-                continue
-            }
-            var sent = false
-            while progress.next <= log.head, progress.next &- progress.match <= 512,
-                let previousHash = log.hash(at: progress.next - 1)
-            {
-                let batch = entries(from: progress.next, through: log.head, budget: 900)
-                guard !batch.isEmpty else { break }
-                send(
-                    .append(
-                        .init(
-                            previous: progress.next - 1,
-                            previousHash: previousHash,
-                            commit: commit,
-                            entries: batch
-                        )
-                    ),
-                    to: progress.process,
-                    epoch: view.epoch
-                )
-                progress.next += UInt64(batch.count)
-                sent = true
-            }
-            if sent {
-                progress.sentAt = now
-                progress.told = commit
-            }
-            hasNews = hasNews || progress.told < commit
-            let final = progress
-            self.leading?.progress.update(progress.process.tag) { $0 = final }
-        }
-        // News of a commit does not wait for the next heartbeat.
-        if hasNews { announceCommit() }
-    }
-
-    /// Sends the new commit index; in a large view, the commits of a burst share a heartbeat.
-    private mutating func announceCommit() {
-        guard heartbeatInterval > configuration.heartbeat, let allowed = leading?.nextAnnouncement
-        else { return sendHeartbeats() }
-        guard now < allowed else { return sendHeartbeats() }
-        let due: Instant = min(allowed, leading?.nextHeartbeat ?? allowed)
-        leading?.nextHeartbeat = due
-        leading?.nextFullHeartbeat = due
-    }
-
-    /// Entries from `first` on, at least one, up to `budget` bytes.
-    func entries(from first: UInt64, through last: UInt64, budget: Int) -> [Entry] {
-        var batch: [Entry] = []
-        var size = 0
-        var index = first
-        while index <= last, let entry = log[index],
-            batch.count < ConsensusLimits.entriesPerMessage
-        {
-            size += entry.bytes.count + 4
-            if !batch.isEmpty, size > budget { break }
-            batch.append(entry)
-            index += 1
-        }
-        return batch
-    }
-
-    mutating func receiveAppend(_ append: Message.Append, _ process: ProcessID) {
-        guard let view, process.tag == view.epoch.proposer, !isLeading else { return }
-        guard isActive else { return }
-        guard append.previous <= log.head else {
-            earlyAppends.insert(append, in: view.epoch)
-            // The leader goes back once in 2 ms at most: more would only say the same.
-            guard now - missingAt >= .milliseconds(2) else { return }
-            missingAt = now
-            send(.missing([(log.head + 1)...append.previous]), to: process)
-            return
-        }
-        extendLog(with: append, in: view)
-        while isActive, let early = earlyAppends.take(following: log.head, in: view.epoch) {
-            extendLog(with: early, in: view)
-        }
-    }
-
-    private mutating func extendLog(with append: Message.Append, in view: View) {
-        // At or below my base everything is committed and equal.
-        if append.previous >= log.base.index,
-            !log.holds(append.previous, append.previousHash)
-        {
-            statistics.malformed += 1
-            return
-        }
-        for entry in append.entries where entry.position.index > log.head {
-            guard log.accepts(entry), entry.position.epoch == view.epoch else {
-                statistics.malformed += 1
-                return
-            }
-            switch entry.body {
-            case .view, .merge: return  // they come with INSTALL alone
-            case .command, .noop: break
-            }
-            log.append(entry, digest: digest)
-        }
-        isAcknowledgmentDue = true
-        advanceCommit(to: min(append.commit, log.head))
-    }
-
-    mutating func flushAcknowledgment() {
-        guard isAcknowledgmentDue else { return }
-        isAcknowledgmentDue = false
-        guard isActive, !isLeading, let leader = view?.leader else { return }
-        send(.acknowledgment(match: log.head, durable: 0), to: leader)
-    }
-
-    mutating func receiveAcknowledgment(_ match: UInt64, _ process: ProcessID) {
-        guard leading?.progress[process.tag]?.isInstalled == true, match <= log.head else {
-            return
-        }
-        links.update(process.tag) { $0.inView = now }
-        leading?.progress.update(process.tag) { $0.respondedAt = now }
-        matched(process.tag, match)
-    }
-
-    mutating func receiveMissing(_ ranges: [ClosedRange<UInt64>], _ process: ProcessID) {
-        guard let first = ranges.first?.lowerBound,
-            let known = leading?.progress[process.tag], known.isInstalled
-        else { return }
-        links.update(process.tag) { $0.inView = now }
-        let roundTrip: Duration = links[process.tag]?.timeout ?? .zero
-        leading?.progress.update(process.tag) {
-            $0.respondedAt = now
-            if first > $0.match, now - $0.sentAt > .milliseconds(2) {
-                $0.rewind(to: first, roundTrip: roundTrip, now: now)
-            }
-        }
-    }
+    // MARK: Commit
 
     /// Notes that a member holds the log up to `index`, and commits what that allows.
     mutating func matched(_ tag: UInt64, _ index: UInt64) {
         leading?.progress.update(tag) {
-            if index > $0.match {
-                $0.match = index
-                $0.progressAt = now
-                $0.next = max($0.next, index + 1)
-            }
+            if $0.replication.acknowledge(index) { $0.progressAt = now }
         }
         updateCommit()
     }

@@ -17,22 +17,29 @@ extension ConsensusCore {
         if let helper, bytes.count <= ConsensusLimits.relayedBytes {
             return sendRelayed(bytes, to: process, through: helper)
         }
-        queue(bytes, to: process)
+        let transfer: Transfer? = Transfer(
+            message,
+            encoded: bytes,
+            epoch: epoch ?? view?.epoch ?? .zero
+        )
+        queue(bytes, to: process, transfer: transfer)
     }
 
     /// The same without help, whatever is known of the way.
     mutating func sendDirectly(_ message: Message, to process: ProcessID) {
         guard links[process.tag]?.isReachable == true else { return }
-        queue(encoded(message, to: process), to: process)
+        let bytes: [UInt8] = encoded(message, to: process)
+        queue(bytes, to: process, transfer: Transfer(message, encoded: bytes, epoch: .zero))
     }
 
-    private mutating func queue(_ bytes: [UInt8], to process: ProcessID) {
+    private mutating func queue(_ bytes: [UInt8], to process: ProcessID, transfer: Transfer?) {
         statistics.sent += 1
         output.messages.append(
             OutgoingMessage(
                 to: process,
                 bytes: bytes,
-                isLarge: bytes.count > Limits.controlBytes
+                isLarge: bytes.count > Limits.controlBytes,
+                transfer: transfer
             )
         )
     }
@@ -150,11 +157,14 @@ extension ConsensusCore {
         guard let view, header.epoch == view.epoch, view.member(tag: process.tag) != nil else {
             return receiveForeign(message, header.epoch, process, isRelayed: isRelayed)
         }
-        if process.tag == view.epoch.proposer { links.update(process.tag) { $0.inView = now } }
+        if process.tag == view.epoch.proposer {
+            links.update(process.tag) { $0.detector.recordResponse(now: now) }
+        }
         switch message {
         case .heartbeat(let beat): receiveHeartbeat(beat, process)
         case .heartbeatAnswer(let beat): receiveHeartbeatAnswer(beat, process)
-        case .append(let append): receiveAppend(append, process)
+        case .append(let append):
+            receiveAppend(append, isElided: header.flags & MessageHeader.elided != 0, process)
         case .acknowledgment(let match, _): receiveAcknowledgment(match, process)
         case .missing(let ranges): receiveMissing(ranges, process)
         case .probe(let probe): receiveProbe(probe, process, isRelayed: isRelayed)

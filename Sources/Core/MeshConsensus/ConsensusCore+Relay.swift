@@ -55,13 +55,13 @@ extension ConsensusCore {
         else { return }
         if link.isDeaf {
             // The helper of before leads nowhere any more.
-            if now - link.relayedAt > probeStart { links.update(tag) { $0.relay = helper } }
+            if now - link.relayedAt > probeStart(tag) { links.update(tag) { $0.relay = helper } }
             return
         }
         guard
             !link.isReachable
-                || now - link.directAt > probeStart
-                    && (link.probes >= Relaying.probes || attempt != nil)
+                || now - link.directAt > probeStart(tag)
+                    && (link.detector.probeCount >= Relaying.probes || attempt != nil)
         else { return }
         links.update(tag) {
             $0.isDeaf = true
@@ -166,7 +166,7 @@ extension ConsensusCore {
             return
         }
         touchLink(origin)
-        let late = probeStart
+        let late = probeStart(origin.tag)
         links.update(origin.tag) { link in
             let wasSilent = now - link.relayedAt > late
             link.relayedAt = now

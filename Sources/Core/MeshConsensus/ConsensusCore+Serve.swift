@@ -99,7 +99,7 @@ extension ConsensusCore {
             }
             return false
         }
-        guard now - challenge.since > .milliseconds(60) else { return false }
+        guard now - challenge.since > .milliseconds(60) + slack(old.tag) else { return false }
         if let link = links[old.tag], link.isReachable, link.lastHeard > challenge.since {
             challenges[process.tag] = nil
             send(.offer(.refusal(.duplicateIdentity)), to: process)
@@ -125,11 +125,12 @@ extension ConsensusCore {
         for index in 0..<challenges.count {
             let challenge = challenges.values[index]
             let pause: Duration =
-                challenge.asked < 3 ? .milliseconds(20) * challenge.asked : .seconds(5)
+                challenge.asked < 3
+                ? .milliseconds(20) * challenge.asked : .seconds(5) + largestSlack
             next = min(next, challenge.since + pause)
         }
         for index in 0..<learners.count {
-            next = min(next, learners.values[index].seenAt + .seconds(2))
+            next = min(next, learners.values[index].seenAt + .seconds(2) + largestSlack * 2)
         }
         return next
     }
@@ -154,11 +155,11 @@ extension ConsensusCore {
             }
         }
         for tag in challenges.tags
-        where challenges[tag].map({ now - $0.since > .seconds(5) }) ?? false {
+        where challenges[tag].map({ now - $0.since > .seconds(5) + largestSlack }) ?? false {
             challenges[tag] = nil
         }
         for tag in learners.tags
-        where learners[tag].map({ now - $0.seenAt > .seconds(2) }) ?? false {
+        where learners[tag].map({ now - $0.seenAt > .seconds(2) + largestSlack * 2 }) ?? false {
             learners[tag] = nil
         }
         if let at = leading?.changeAt, now >= at, !learners.values.contains(where: \.isReady) {
@@ -206,6 +207,8 @@ extension ConsensusCore {
         guard let served, served.manifest.position == request.position else {
             return send(.offer(.manifest(currentManifest())), to: process)
         }
+        // A snapshot that is being fetched is not replaced.
+        self.served?.madeAt = now
         let size = Int(served.manifest.chunkBytes)
         for index in Int(request.first)..<Int(request.first) + Int(min(request.count, 16)) {
             let start = index * size
@@ -234,7 +237,7 @@ extension ConsensusCore {
         // each repetition waits twice as long, up to 2 s.
         if let link = links[process.tag], link.servedFrom == from {
             let pause = Duration.milliseconds(30) * (1 << min(link.servedTimes, 6))
-            guard now - link.servedAt >= pause else { return }
+            guard now - link.servedAt >= pause + link.timer.slack else { return }
         }
         links.update(process.tag) {
             $0.servedTimes = $0.servedFrom == from ? $0.servedTimes + 1 : 0

@@ -57,6 +57,8 @@ struct ConsensusCore: ~Copyable, Sendable {
     var disputed: [DisputedEntry] = []
 
     var links = TagMap<Link>()
+    /// The slack of the slowest live link, for timers that wait for the whole view.
+    var largestSlack: Duration = .zero
     /// How slow this process finds itself, 0...8.
     var health = 0
     var healthAt: Instant
@@ -76,6 +78,8 @@ struct ConsensusCore: ~Copyable, Sendable {
     var attempt: Attempt?
     var leading: Leading?
     var catchUp: CatchUp?
+    /// When a new part of a snapshot last arrived.
+    var lastChunk: Instant = .zero
     var talk: Talk?
     var talkBackoff: Instant
     var talkFailures = 0
@@ -129,6 +133,8 @@ struct ConsensusCore: ~Copyable, Sendable {
         checkpoints = other.checkpoints
         disputed = other.disputed
         links = other.links
+        largestSlack = other.largestSlack
+        lastChunk = other.lastChunk
         health = other.health
         healthAt = other.healthAt
         campaignAt = other.campaignAt
@@ -251,6 +257,7 @@ extension ConsensusCore {
     /// One line about the work under way.
     var diagnostics: String {
         var parts = ["pending \(client.pending.count) from \(clientFloor)"]
+        parts.append("promised \(promised), slack \(largestSlack)")
         if !client.reads.isEmpty { parts.append("reads \(client.reads.count)") }
         if let leading {
             parts.append("leading: sequenced \(leading.sequenced.count) held \(leading.held.count)")
@@ -341,19 +348,19 @@ extension ConsensusCore {
         if view?.member(tag: process.tag) == nil { links[process.tag] = nil }
     }
 
-    mutating func heard(_ process: ProcessID, now time: Instant) {
+    mutating func heard(_ process: ProcessID, timeout: Duration?, isBulk: Bool, now time: Instant) {
         enter(time)
+        if isBulk { links.update(process.tag) { $0.detector.recordBulk(now: now) } }
+        if let timeout { links.update(process.tag) { $0.timer.record(transportTimeout: timeout) } }
         noteHeard(process, isDirect: true)
     }
 
     mutating func noteHeard(_ process: ProcessID, isDirect: Bool) {
-        guard let index = links.index(of: process.tag) else { return }
-        let isFalse =
-            links.values[index].evictedAt.map { now - $0 < .seconds(10) } ?? false
+        var isFalse: Bool = false
         links.update(process.tag) { link in
             link.lastHeard = now
             if isDirect { link.heardDirectly(now: now) }
-            if isFalse { link.suspectedFalsely(now: now) } else { link.evictedAt = nil }
+            isFalse = link.detector.recordPacket(now: now)
         }
         if isFalse { statistics.falseSuspicions += 1 }
     }
@@ -386,11 +393,8 @@ extension ConsensusCore {
         healthAt = time
         links.updateAll { _, link in
             link.lastHeard = time
-            link.inView = time
             link.directAt = time
-            link.vouched = time
-            link.probes = 0
-            link.nextProbe = time
+            link.detector.resume(now: time)
         }
         leading?.paused(now: time)
         campaignAt = nil

@@ -147,6 +147,8 @@ package struct OutgoingMessage: Sendable {
     package var bytes: [UInt8]
     /// Whether it exceeds a datagram and goes over the reliable lane, channel 0.
     package var isLarge: Bool
+    /// The identity of the payload, if the message is large or carries commands or log entries.
+    package var transfer: Transfer?
 }
 
 /// What a poll fills.

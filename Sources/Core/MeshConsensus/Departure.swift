@@ -34,17 +34,17 @@ extension ConsensusCore {
         guard let leaving = departure, let view else { return }
         guard view.contains(me) else {
             // The view without me is installed here; its commit needs me no longer than a moment.
-            if isViewCommitted || now - leaving.since > .milliseconds(300) {
+            if isViewCommitted || now - leaving.since > .milliseconds(300) + largestSlack * 3 {
                 finishLeaving()
             }
             return
         }
-        if now - leaving.since > .seconds(1) { return finishLeaving() }
+        if now - leaving.since > .seconds(1) + largestSlack * 3 { return finishLeaving() }
         guard now >= leaving.resendAt else { return }
         if isLeading {
             if attempt == nil { handOver() }
         } else if let leader = view.leader {
-            departure?.resendAt = now + .milliseconds(40)
+            departure?.resendAt = now + .milliseconds(40) + largestSlack / 4
             send(.leave(.requested, log.headPosition), to: leader)
         }
     }
@@ -55,11 +55,11 @@ extension ConsensusCore {
         let caughtUp = view.members.map(\.process).filter { process in
             guard let progress = leader.progress[process.tag] else { return false }
             return progress.isInstalled && progress.match == log.head
-                && now - progress.respondedAt < .milliseconds(150)
+                && now - progress.respondedAt < .milliseconds(150) + slack(process.tag)
         }
         let successor: ProcessID?
         if let named = leaving.successor, caughtUp.contains(named),
-            now - leaving.since < .milliseconds(150)
+            now - leaving.since < .milliseconds(150) + largestSlack * 2
         {
             successor = named
         } else {
@@ -68,7 +68,7 @@ extension ConsensusCore {
         }
         guard let successor else { return }
         departure?.successor = successor
-        departure?.resendAt = now + .milliseconds(15)
+        departure?.resendAt = now + .milliseconds(15) + largestSlack / 4
         send(.handover(to: successor.tag, log.headPosition), to: successor)
     }
 
@@ -97,7 +97,7 @@ extension ConsensusCore {
         for process in leader.outside {
             send(.leaveAnswer(.requested, commitPosition), to: process)
         }
-        if now - leader.startedAt > .milliseconds(200)
+        if now - leader.startedAt > .milliseconds(200) + largestSlack
             || leader.outside.allSatisfy({ leader.outsideInstalled.contains($0.tag) })
         {
             leading?.outside = []

@@ -2,8 +2,9 @@ import MeshWire
 
 /// APPEND messages that overtook an earlier one, held until the log reaches them.
 struct EarlyAppends: Sendable {
-    /// The leader retransmits whatever exceeds this count or the size of a datagram.
-    private static let capacity: Int = 128
+    /// The leader retransmits whatever exceeds these limits.
+    private static let capacity: Int = 512
+    private static let byteLimit: Int = 1 << 20
 
     /// The view in which all of `appends` were sent.
     private var epoch: Epoch = .zero
@@ -11,12 +12,11 @@ struct EarlyAppends: Sendable {
 
     mutating func insert(_ append: Message.Append, in epoch: Epoch) {
         if epoch != self.epoch { (self.epoch, appends) = (epoch, []) }
-        guard append.entries.reduce(0, { $0 + $1.bytes.count }) <= Limits.controlBytes
-        else { return }
         appends.removeAll {
             $0.previous == append.previous && $0.entries.count <= append.entries.count
         }
-        if appends.count < Self.capacity { appends.append(append) }
+        let bytes: Int = appends.lazy.flatMap(\.entries).reduce(0) { $0 + $1.bytes.count }
+        if appends.count < Self.capacity, bytes < Self.byteLimit { appends.append(append) }
     }
 
     /// Removes and returns a message that leaves no gap after `head`.

@@ -7,10 +7,7 @@ struct Link: Sendable {
     var isReachable = false
     /// When anything came from it.
     var lastHeard: Instant
-    /// When it last spoke as a member of my view; for a leader: when it last answered me.
-    var inView: Instant
-    /// When a helper last vouched for it.
-    var vouched: Instant
+    var detector: FailureDetector
     /// When anything last came from it without help.
     var directAt: Instant
     /// The helper that carries what is sent to it, while it is not heard or hears nothing.
@@ -22,18 +19,8 @@ struct Link: Sendable {
     var deafAt: Instant
     /// When a relayed message was last sent to it.
     var relaySentAt: Instant
-    /// Smoothed round trip and its deviation, nanoseconds; zero before the first sample.
-    var roundTrip: Int64 = 0
-    var deviation: Int64 = 0
-    /// D's factor, raised by false suspicions.
-    var factor = 1.0
-    var raisedAt: Instant
-    /// When it was dropped from the view for its silence.
-    var evictedAt: Instant?
+    var timer: RoundTripTimer = RoundTripTimer()
     var isShaky = false
-    /// Probes sent since it fell silent.
-    var probes = 0
-    var nextProbe: Instant
     var nextBeacon: Instant
     var upSince: Instant
     /// From where it was sent entries last, how often again, and when.
@@ -46,36 +33,21 @@ struct Link: Sendable {
     init(process: ProcessID, now: Instant) {
         self.process = process
         lastHeard = now
-        inView = now
-        vouched = now
+        detector = FailureDetector(now: now)
         directAt = now
         relayedAt = now - .seconds(10)
         deafAt = now - .seconds(10)
         relaySentAt = now - .seconds(10)
-        raisedAt = now
-        nextProbe = now
         nextBeacon = now
         upSince = now
         answeredAt = now - .seconds(10)
         servedAt = now - .seconds(10)
     }
 
-    /// RTT^ of `30-consensus.md` §5: smoothed plus four deviations, at least 5 ms.
-    var timeout: Duration {
-        .nanoseconds(max(5_000_000, min(roundTrip &+ 4 &* deviation, 3_000_000_000)))
-    }
-
-    /// Takes a sample of the round trip (RFC 6298 §2).
-    mutating func measured(_ sample: Duration) {
-        let sample = sample.wholeNanoseconds
-        guard sample >= 0, sample < 10_000_000_000 else { return }
-        if roundTrip == 0 {
-            roundTrip = sample
-            deviation = sample / 2
-        } else {
-            deviation = (3 * deviation + abs(roundTrip - sample)) / 4
-            roundTrip = (7 * roundTrip + sample) / 8
-        }
+    /// The timer's slack, or zero once the process is silent for longer than the delay explains.
+    func slack(now: Instant) -> Duration {
+        let slack: Duration = timer.slack
+        return slack > .zero && now - lastHeard < .seconds(1) + slack * 2 ? slack : .zero
     }
 
     /// Something came from it without help, so it is heard again.
@@ -84,19 +56,5 @@ struct Link: Sendable {
         guard isDeaf else { return }
         isDeaf = false
         if now - deafAt >= Relaying.hold { relay = nil }
-    }
-
-    /// Raises D after a suspicion that proved false.
-    mutating func suspectedFalsely(now: Instant) {
-        factor = min(factor * 1.5, 12)
-        raisedAt = now
-        evictedAt = nil
-    }
-
-    /// D's factor now: back to the start over five minutes.
-    func factor(now: Instant) -> Double {
-        guard factor > 1 else { return 1 }
-        let age = (now - raisedAt).milliseconds / 300_000
-        return age >= 1 ? 1 : 1 + (factor - 1) * (1 - age)
     }
 }

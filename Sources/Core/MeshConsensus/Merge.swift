@@ -96,7 +96,14 @@ extension ConsensusCore {
     /// When a talk has something to say again, or ends.
     var nextTalkDue: Instant {
         guard let talk else { return .distantFuture }
-        return isLeading ? min(talk.resendAt, talk.progressAt + talk.patience) : now
+        return isLeading ? min(talk.resendAt, expiry(of: talk)) : now
+    }
+
+    /// Allows the slack of six round trips, and of one more for each 4 KiB of a branch on its way.
+    private func expiry(of talk: Talk) -> Instant {
+        let roundTrips: Int = 6 + min((talk.branch?.byteCount ?? 0) / 4096, 256)
+        return min(talk.progressAt + talk.patience, talk.openedAt + .seconds(40))
+            + min(largestSlack * roundTrips, .seconds(60))
     }
 
     mutating func tickTalk() {
@@ -105,12 +112,12 @@ extension ConsensusCore {
             return endTalk(failed: true)
         }
         guard attempt == nil else { return }
-        if now - talk.progressAt > talk.patience || now - talk.openedAt > .seconds(40) {
+        if now > expiry(of: talk) {
             return endTalk(failed: true)
         }
         guard now >= talk.resendAt else { return }
         if talk.verdict == .lost {
-            self.talk?.resendAt = now + .milliseconds(40)
+            self.talk?.resendAt = now + .milliseconds(40) + largestSlack / 4
             sendBranch()
         } else {
             sendMergeOffer()
@@ -119,7 +126,7 @@ extension ConsensusCore {
 
     private mutating func sendMergeOffer() {
         guard let talk else { return }
-        self.talk?.resendAt = now + .milliseconds(talk.isOfferLarge ? 600 : 40)
+        self.talk?.resendAt = now + .milliseconds(talk.isOfferLarge ? 600 : 40) + largestSlack / 4
         self.talk?.offeredAt = now
         send(
             .mergeOffer(
@@ -250,6 +257,7 @@ extension ConsensusCore {
             attempt == nil
         else { return }
         talk = nil
-        talkBackoff = now + random.duration(in: .milliseconds(30)...(.milliseconds(120)))
+        talkBackoff =
+            now + random.duration(in: .milliseconds(30)...(.milliseconds(120) + largestSlack * 2))
     }
 }

@@ -19,6 +19,8 @@ struct MessageHeader: Hashable, Sendable {
     static let byteCount = 42
     /// The message was passed on once already.
     static let forwarded: UInt16 = 1
+    /// An APPEND omits the payloads of the receiver's own commands.
+    static let elided: UInt16 = 2
 }
 
 /// What one process tells another.

@@ -137,7 +137,8 @@ extension ConsensusCore {
     /// How long a quorum stands behind me unheard.
     private var quorumPatience: Duration {
         // A leader's own word that it lacks a quorum is not waited out.
-        heartbeatInterval + (isLeading || !leaderHasQuorum ? .zero : detection(nil))
+        heartbeatInterval + largestSlack * 3
+            + (isLeading || !leaderHasQuorum ? .zero : detection(nil))
     }
 
     /// When a member without news of a quorum is suspended, or a suspended one goes on all the same.
@@ -145,9 +146,16 @@ extension ConsensusCore {
         guard followsMajority else { return .distantFuture }
         switch role {
         case .member, .leader: return quorumAt + quorumPatience + .nanoseconds(1)
-        case .suspended: return survivorAt ?? .distantFuture
+        case .suspended: return survivorDue
         case .joining, .left: return .distantFuture
         }
+    }
+
+    /// When to go on without a majority; on long links, a view that is being formed gets its time first.
+    private var survivorDue: Instant {
+        guard let survivorAt else { return .distantFuture }
+        let rank: Int = view?.rank(of: me.tag) ?? 0
+        return max(survivorAt, max(promisedAt, viewSince) + largestSlack * (6 + min(rank, 6)))
     }
 
     /// Notices that no quorum stands behind me, or that one does again; D + h is what it takes.
@@ -169,7 +177,7 @@ extension ConsensusCore {
                 if catchUp?.target == nil { catchUp = nil }
                 become(isLeading && isViewCommitted ? .leader : .member)
                 retryPending()
-            } else if let due = survivorAt, now >= due, attempt == nil {
+            } else if now >= survivorDue, attempt == nil {
                 survivorAt = now + .seconds(1)
                 campaign(members: view?.members ?? [], force: .survivor)
             }

@@ -78,8 +78,11 @@ extension Engine {
         switch event {
         case .control(let machine, let bytes):
             receive(bytes, machine: machine, from: peer, now: now)
-        case .received(let message) where message.channel == 0:
+        case .received(let message) where message.channel == ConsensusLane.channel:
             receive(message.bytes, machine: Self.consensusMachine, from: peer, now: now)
+        case .outcome(let token, let outcome) where token.channel == ConsensusLane.channel:
+            guard let index = links.firstIndex(where: { $0.process.nodeID == peer }) else { return }
+            links[index].lane.finish(token, outcome, now: now)
         case .received(let message) where message.channel == ContentLane.channel:
             guard link(peer) != nil, room != nil else { return }
             attachments.receive(message.bytes, from: peer, now: now)

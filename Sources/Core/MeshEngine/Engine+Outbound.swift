@@ -112,31 +112,9 @@ extension Engine {
         }
     }
 
-    /// Puts a message of consensus on the right lane: a datagram's worth, or the reliable channel 0.
+    /// Sends a message of consensus, unless its recipient is gone or has been replaced.
     mutating func submit(_ message: OutgoingMessage, now: Instant) {
-        let peer = message.to.nodeID
-        // A message to a process that is gone, or to its predecessor, reaches nobody.
-        guard link(peer)?.process == message.to else { return }
-        guard message.isLarge else {
-            endpoint.sendControl(
-                machine: Self.consensusMachine,
-                message.bytes,
-                to: peer
-            )
-            return
-        }
-        // Consensus repeats what is not answered, so a full lane only delays.
-        _ = try? endpoint.send(
-            message.bytes,
-            on: 0,
-            to: peer,
-            options: SendOptions(
-                isOrdered: false,
-                expires: now + .seconds(10),
-                acknowledgesAtOnce: true,
-                reportsOutcome: false
-            ),
-            now: now
-        )
+        guard let index = links.firstIndex(where: { $0.process == message.to }) else { return }
+        links[index].lane.send(message, endpoint: &endpoint, now: now)
     }
 }

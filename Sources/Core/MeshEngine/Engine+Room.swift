@@ -167,12 +167,24 @@ extension Engine {
     /// Gives up or begins what is due.
     mutating func advanceMembership(to now: Instant) {
         switch membership {
+        case .searching(var attempt)
+        where attempt.deadline <= now && !attempt.isExtended
+            && attempt.dials.contains(where: { endpoint.isAnswered($0) }):
+            // A handshake takes up to four round trips, each of which may be seconds long.
+            (attempt.deadline, attempt.isExtended) = (now + configuration.joinTimeout, true)
+            membership = .searching(attempt)
         case .searching(let attempt) where attempt.deadline <= now:
             for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
             membership = .none
             events.append(.joinFailed(attempt.request, attempt.finalFailure))
             events.append(.roomPhase(.none))
-        case .entering(let request, _, let deadline) where deadline <= now:
+        case .entering(let request, let record, let deadline) where deadline <= now:
+            let extended: Instant =
+                (consensus?.lastJoinProgress ?? .zero) + configuration.admissionTimeout
+            guard extended <= now else {
+                membership = .entering(request, record, deadline: extended)
+                return
+            }
             forgetRoom(now: now)
             events.append(.joinFailed(request, .notAdmitted))
             events.append(.roomPhase(.none))

@@ -44,6 +44,7 @@ package struct Engine: ~Copyable {
     /// Whether this life was in a room: that takes nobody back who left it.
     var wasInRoom = false
     var upkeep = Upkeep()
+    private var prober: LinkProber = LinkProber()
     var playback: PlaybackDuties
     /// What the application knows of the room.
     var observer = RoomObserver(seen: .empty)
@@ -126,7 +127,7 @@ package struct Engine: ~Copyable {
             deadline = earliest(deadline, due)
         }
         deadline = earliest(deadline, membership.deadline)
-        deadline = earliest(deadline, upkeep.deadline)
+        deadline = earliest(deadline, earliest(upkeep.deadline, prober.deadline))
         return earliest(deadline, playback.deadline)
     }
 
@@ -140,6 +141,11 @@ package struct Engine: ~Copyable {
         advanceUpkeep(to: now)
         advancePlayback(to: now)
         dialContacts(now: now)
+        if prober.advance(links: links, endpoint: &endpoint, now: now) {
+            messaging.roundTrip = links.reduce(.zero) {
+                max($0, endpoint.roundTripTimeout(to: $1.process.nodeID) ?? .zero)
+            }
+        }
     }
 
     /// Tells consensus whom the endpoint heard: any authenticated packet is a heartbeat.
@@ -151,7 +157,11 @@ package struct Engine: ~Copyable {
                 heard > links[index].heard
             else { continue }
             links[index].heard = heard
-            consensus?.heard(links[index].process, now: heard)
+            let peer: ProcessID = links[index].process
+            let bytes: UInt64 = endpoint.bytesReceived(from: peer.nodeID)
+            let isBulk: Bool = bytes &- exchange(&links[index].heardBytes, with: bytes) >= 1000
+            let timeout: Duration? = endpoint.roundTripTimeout(to: peer.nodeID)
+            consensus?.heard(peer, timeout: timeout, isBulk: isBulk, now: heard)
         }
     }
 
@@ -211,9 +221,11 @@ package struct Engine: ~Copyable {
 }
 
 /// A node with a live pair.
-struct Link: Hashable, Sendable {
+struct Link: Sendable {
     var process: ProcessID
     var address: SocketAddress
     /// When consensus was last told that something came.
     var heard: Instant
+    var heardBytes: UInt64 = 0
+    var lane: ConsensusLane = ConsensusLane()
 }

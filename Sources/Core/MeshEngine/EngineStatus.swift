@@ -74,6 +74,16 @@ extension Engine {
     }
 }
 
+extension Engine {
+    /// Returns the connected node that a received datagram claims to come from.
+    package func sender(of datagram: RawSpan) -> NodeID? { endpoint.sender(of: datagram) }
+
+    /// Returns the connected node whose packets go to `address`.
+    package func node(at address: SocketAddress) -> NodeID? {
+        links.first { endpoint.address(of: $0.process.nodeID) == address }?.process.nodeID
+    }
+}
+
 extension Membership {
     /// The phase as the application sees it.
     var phase: RoomPhase {

@@ -45,6 +45,8 @@ struct JoinAttempt: Sendable {
     var target: JoinTarget
     /// When the attempt is given up.
     var deadline: Instant
+    /// Whether the deadline was postponed for an inviter that answers slowly.
+    var isExtended: Bool = false
     /// The dials under way.
     var dials: [DialID] = []
     /// The invites and addresses that were tried.

@@ -5,6 +5,8 @@ import MeshWire
 /// The inputs and outputs that the parts of ``Messaging`` share.
 final class Context {
     var now: Instant = .zero
+    /// The longest round-trip timeout to a peer; timers that wait for peers add it.
+    var roundTrip: Duration = .zero
     var roster: Roster = Roster()
     var events: [MessagingEvent] = []
     var submissions: [Messaging.Submission] = []

@@ -63,6 +63,12 @@ package final class Messaging {
         context.events.removeAll(keepingCapacity: true)
     }
 
+    /// The longest round-trip timeout to a peer, which the engine keeps current.
+    package var roundTrip: Duration {
+        get { context.roundTrip }
+        set { context.roundTrip = newValue }
+    }
+
     /// Runs timers, sends what is ready, and returns the commands to submit.
     package func poll(endpoint: inout Endpoint, now: Instant) -> [Submission] {
         context.now = now

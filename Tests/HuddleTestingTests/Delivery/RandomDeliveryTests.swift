@@ -143,6 +143,8 @@ private final class Workload {
                 client,
                 try await client.session.join().participantID
             )
+            // A merge and a rejoin can both offer the session, and give the same participant.
+            guard !participations.contains(where: { $0.id == own.id }) else { return }
             Task { await client.collectSessionFailures() }
             participations.append(own)
             active.append(own)

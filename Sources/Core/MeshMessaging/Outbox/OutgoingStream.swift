@@ -56,7 +56,8 @@ final class OutgoingStream {
 
     /// Whether waiting for this stream is pointless for now.
     var isStuck: Bool {
-        isUnresponsive || credit == 0 && context.now - lastProgress >= Self.progressTimeout
+        isUnresponsive
+            || credit == 0 && context.now - lastProgress >= Self.progressTimeout + context.roundTrip
     }
 
     /// Whether all batches up to `serial` were admitted or have failed.
@@ -144,7 +145,7 @@ final class OutgoingStream {
         departedAt = hasRecipient && hasSender ? nil : departedAt ?? context.now
         let sinceDeparture: Duration = context.now - (departedAt ?? context.now)
         // The recipient's refusal says exactly what it admitted, so it gets time to arrive.
-        if !hasRecipient, isUnresponsive || sinceDeparture >= .seconds(2) {
+        if !hasRecipient, isUnresponsive || sinceDeparture >= .seconds(2) + context.roundTrip {
             reset(.left, endpoint: &endpoint)
         } else if sinceDeparture >= Limits.grace {
             reset(.notActive, endpoint: &endpoint)

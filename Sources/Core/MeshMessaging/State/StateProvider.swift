@@ -43,7 +43,8 @@ final class StateProvider {
 
     func serve(_ request: StateRequest) {
         jobs.removeAll { $0.request.requester == request.requester }
-        jobs.append(Job(request: request, deadline: port.now + Self.waitLimit))
+        let deadline: Instant = port.now + Self.waitLimit + port.context.roundTrip * 2
+        jobs.append(Job(request: request, deadline: deadline))
         keepAliveDue = keepAliveDue ?? port.now + Self.keepAliveInterval
     }
 

@@ -28,7 +28,7 @@ final class StateRequester {
 
     func noteCommitted() {
         isCommitted = true
-        deadline = port.now + Self.silenceLimit
+        deadline = port.now + Self.silenceLimit + port.context.roundTrip
     }
 
     func noteApplied(_ entry: StateRequest) {
@@ -49,7 +49,7 @@ final class StateRequester {
             return true
         }
         guard message.position == applied.position, sender == applied.provider else { return false }
-        deadline = port.now + Self.silenceLimit
+        deadline = port.now + Self.silenceLimit + port.context.roundTrip
         switch message.body {
         case .flushed, .keepAlive: break
         case .cut(let received): cut = received

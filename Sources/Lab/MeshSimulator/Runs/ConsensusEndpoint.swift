@@ -11,6 +11,7 @@ struct ConsensusEndpoint: ~Copyable {
         var address: SocketAddress
         var lastHeard: Instant
         var isReachable: Bool
+        var echo: TimestampEcho = TimestampEcho()
     }
 
     /// The peers ever heard, sorted.
@@ -19,6 +20,8 @@ struct ConsensusEndpoint: ~Copyable {
     private var outgoing = DatagramBatch()
     private var output = ConsensusOutput()
     private var events: [ConsensusProcess.Event] = []
+    /// The time of the latest input.
+    private var clock: Instant = .zero
     private var wantsToJoin = false
     private var nextHello: Instant
     /// How long a process that looks for a room waits before it asks again.
@@ -134,6 +137,7 @@ struct ConsensusEndpoint: ~Copyable {
     }
 
     mutating func handleTimer(now: Instant) {
+        clock = now
         if nextHello <= now { sayHello(now) }
         if nextLoss <= now { loseSilentPeers(now) }
         consensus.advance(to: now)
@@ -157,6 +161,7 @@ struct ConsensusEndpoint: ~Copyable {
         into batch: inout DatagramBatch,
         events: inout [ConsensusProcess.Event]
     ) -> Instant? {
+        clock = now
         drain(now)
         // A follower that has become a leader must not wait out its longer interval.
         if consensus.role == .leader { nextHello = min(nextHello, now + Self.helloPeriod) }
@@ -180,13 +185,15 @@ struct ConsensusEndpoint: ~Copyable {
         from address: SocketAddress,
         now: Instant
     ) throws(WireError) {
-        guard datagram.byteCount > 8 else { throw .truncated(at: 0) }
+        guard datagram.byteCount > 8 + TimestampEcho.byteCount else { throw .truncated(at: 0) }
         let sealed = datagram.extracting(..<(datagram.byteCount - 8))
         var trailer = ByteReader(datagram.extracting((datagram.byteCount - 8)...))
         var checksum = TraceHash()
         checksum.update(sealed)
         guard checksum.finish() == (try trailer.read(UInt64.self)) else { throw .invalid(at: 0) }
-        var reader = ByteReader(sealed)
+        let end: Int = sealed.byteCount - TimestampEcho.byteCount
+        var reader = ByteReader(sealed.extracting(..<end))
+        var timestamps: ByteReader = ByteReader(sealed.extracting(end...))
         guard let kind = ConsensusProcess.Kind(rawValue: try reader.read()) else {
             throw .invalid(at: 0)
         }
@@ -197,7 +204,14 @@ struct ConsensusEndpoint: ~Copyable {
         )
         let receiver: UInt64 = try reader.read()
         guard receiver == 0 || receiver == process.tag, sender != process else { return }
+        clock = now
         let isNew = hear(sender, at: address, now: now)
+        let index: Int = place(of: sender)
+        consensus.heard(
+            sender,
+            timeout: try peers[index].echo.read(&timestamps, now: now),
+            now: now
+        )
         switch kind {
         case .hello, .welcome:
             let isInRoom = try reader.read(UInt8.self) == 1
@@ -206,12 +220,7 @@ struct ConsensusEndpoint: ~Copyable {
             }
             // Whoever looks for a room hears of mine at once; others when they are new.
             if kind == .hello, isNew || (!isInRoom && self.isInRoom) {
-                append(
-                    .welcome,
-                    [self.isInRoom ? 1 : 0],
-                    receiver: sender.tag,
-                    to: .address(address)
-                )
+                send(.welcome, [self.isInRoom ? 1 : 0], to: sender, at: address)
             }
         case .control:
             consensus.receive(try reader.readSpan(reader.remaining), from: sender, now: now)
@@ -257,7 +266,6 @@ struct ConsensusEndpoint: ~Copyable {
             peers[place].address = address
         }
         if isNew { consensus.reachable(sender, now: now) }
-        consensus.heard(sender, now: now)
         return isNew
     }
 
@@ -329,19 +337,26 @@ struct ConsensusEndpoint: ~Copyable {
         to peer: ProcessID,
         at address: SocketAddress
     ) {
-        append(kind, body, receiver: peer.tag, to: .address(address))
+        append(
+            kind,
+            body,
+            receiver: peer.tag,
+            echo: peers[place(of: peer)].echo,
+            to: .address(address)
+        )
     }
 
     /// Queues a datagram with its checksum.
     ///
-    /// kind u8 · node u16 · incarnation u64 · tag u64 · receiver u64 · body · checksum u64
+    /// kind u8 · node u16 · incarnation u64 · tag u64 · receiver u64 · body · timestamps · checksum u64
     private mutating func append(
         _ kind: ConsensusProcess.Kind,
         _ body: [UInt8],
         receiver: UInt64,
+        echo: TimestampEcho = TimestampEcho(),
         to destination: Destination
     ) {
-        let process = process
+        let (process, now): (ProcessID, Instant) = (process, clock)
         outgoing.append(to: destination) { bytes in
             let start = bytes.count
             bytes.append(kind.rawValue)
@@ -350,6 +365,7 @@ struct ConsensusEndpoint: ~Copyable {
             bytes.append(littleEndian: process.tag)
             bytes.append(littleEndian: receiver)
             bytes.append(contentsOf: body)
+            echo.write(into: &bytes, now: now)
             var checksum = TraceHash()
             checksum.update(bytes.raw.extracting(start...))
             bytes.append(littleEndian: checksum.finish())

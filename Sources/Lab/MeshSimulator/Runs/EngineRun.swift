@@ -118,6 +118,15 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         joining[life.node] = nil
     }
 
+    override var diagnosis: String {
+        world.nodes.compactMap { node in
+            node.process?.inspect {
+                "n\(node.index) \($0.role) in \($0.view?.epoch ?? .zero): \($0.diagnostics)"
+            }
+        }
+        .joined(separator: " | ")
+    }
+
     override func heal() { clients.isHurried = true }
 
     override func unfinished() -> String? {
@@ -163,6 +172,8 @@ package final class EngineRun: SimulationRun<EngineProcess> {
 
     override func finish() throws(Violation) {
         try finishCalls()
+        var trial: LinkTrial = LinkTrial(self)
+        if options.hasFaults { try trial.perform() }
         report.figures.reliable = clients.ledger.readCount
         report.figures.fast = clients.fast.deliveredCount
         try clients.ledger.finish()

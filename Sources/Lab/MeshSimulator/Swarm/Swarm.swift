@@ -14,6 +14,8 @@ package struct Swarm: Sendable {
         // Those below are drawn for a ``Shape/wide`` run alone.
         case outages, clog, drops, mute, deaf, slow, jump, sleep, floods, churn, clone, move
         case crashBeforeSend, longPause, capacity, largeLoss, islands
+        // These two are drawn for a small run alone, and rarely.
+        case longLinks, slowLinks
     }
 
     /// How large a run is, and which classes of faults it may have.
@@ -81,7 +83,11 @@ package struct Swarm: Sendable {
         let length = duration ?? shape.duration(in: .seconds(10)...(.seconds(20)))
         self.nodes = count
         anchor = Int(shape.next() % UInt64(count))
-        classes = Class.allCases.filter { !Self.wideClasses.contains($0) && shape.happens(0.4) }
+        let rare: [Class] = [.longLinks, .slowLinks]
+        classes = Class.allCases.filter {
+            !(Self.wideClasses + rare).contains($0) && shape.happens(0.4)
+        }
+        if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
         safety = start...(start + length)
@@ -137,6 +143,9 @@ package struct Swarm: Sendable {
             case .capacity:
                 conditions.rateBitsPerSecond = 500_000 + Int64(draw.next() % 8_000_000)
                 conditions.queue = .packets(2 + Int(draw.next() % 19))
+            case .longLinks:
+                conditions.delay = draw.duration(in: .milliseconds(100)...(.seconds(1)))
+            case .slowLinks: conditions.rateBitsPerSecond = 256_000 + Int64(draw.next() % 1_744_000)
             case .largeLoss: conditions.mtuBytes = 250 + Int(draw.next() % 600)
             case .partition, .oneWay, .flapping, .crash, .pause, .clock, .asymmetry: break
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break

@@ -30,6 +30,8 @@ package final class World<Process: SimulatedProcess> {
     package var trace = Trace()
     /// How many datagrams were delivered, and how many bytes.
     package private(set) var delivered: (datagrams: UInt64, bytes: UInt64) = (0, 0)
+    /// The size of all datagrams sent, including those that were lost.
+    private(set) var sentBytes: UInt64 = 0
     /// Whether datagrams are remembered for ``flood(_:count:isReplay:)``.
     package var keepsRecent = false
     /// One kind of message that is lost, as if the network hated it.
@@ -360,6 +362,7 @@ package final class World<Process: SimulatedProcess> {
     }
 
     private func send(_ bytes: [UInt8], from node: SimulatedNode<Process>, to: Int) {
+        sentBytes += UInt64(bytes.count)
         if let gate, !gate(bytes, node.index, to) { return }
         if let drops, let code = Process.messageCode(in: bytes), drops.codes.contains(code) {
             if mischief.happens(drops.probability) { return }

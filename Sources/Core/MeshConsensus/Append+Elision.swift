@@ -1,0 +1,41 @@
+// The author of a command still has its payload, so the leader need not send that back.
+extension Message.Append {
+    private static let smallestElision: Int = 512
+
+    /// Removes the payloads of `origin`'s commands if that is worthwhile, and returns whether it did.
+    mutating func elidePayloads(of origin: Origin) -> Bool {
+        let bytes: Int = entries.reduce(0) { sum, entry in
+            if case .command(let command) = entry.body, command.origin == origin {
+                sum + command.payload.count
+            } else {
+                sum
+            }
+        }
+        guard bytes >= Self.smallestElision else { return false }
+        return replacePayloads(of: origin) { _ in [] }
+    }
+
+    /// Puts the payloads back, and returns `false` if one of the commands is no longer pending.
+    mutating func restorePayloads(of origin: Origin, from pending: [Client.Pending]) -> Bool {
+        replacePayloads(of: origin) { elided in
+            pending.first {
+                $0.command.sequence == elided.sequence && $0.command.signature == elided.signature
+            }?.command.payload
+        }
+    }
+
+    private mutating func replacePayloads(
+        of origin: Origin,
+        with payload: (Command) -> [UInt8]?
+    ) -> Bool {
+        for (index, entry) in entries.enumerated() {
+            guard case .command(var command) = entry.body, command.origin == origin else {
+                continue
+            }
+            guard let replacement = payload(command) else { return false }
+            command.payload = replacement
+            entries[index] = Entry(position: entry.position, body: .command(command))
+        }
+        return true
+    }
+}

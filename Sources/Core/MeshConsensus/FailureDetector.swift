@@ -1,0 +1,77 @@
+import MeshWire
+
+/// Tracks the silence of one process, schedules probes to it, and learns from false suspicions.
+struct FailureDetector: Sendable {
+    /// Who receives the next probe.
+    enum Probe { case direct, directAndHelpers }
+
+    private static let largestFactor: Double = 12
+    private static let factorLifetime: Duration = .seconds(300)
+
+    /// When the process last acted as a member of this view.
+    private(set) var lastResponse: Instant
+    /// The number of probes sent during the current silence.
+    private(set) var probeCount: Int = 0
+    private var nextProbe: Instant
+    private var lastVouched: Instant
+    private var lastBulk: Instant?
+    private var factor: Double = 1
+    private var raisedAt: Instant
+    private var evictedAt: Instant?
+
+    init(now: Instant) {
+        (lastResponse, nextProbe, lastVouched, raisedAt) = (now, now, now, now)
+    }
+
+    mutating func recordResponse(now: Instant) { lastResponse = now }
+
+    /// Records that a helper has reached the process.
+    mutating func recordVouch(now: Instant) { lastVouched = now }
+
+    func isVouchedFor(since instant: Instant) -> Bool { lastVouched > instant }
+
+    mutating func recordBulk(now: Instant) { lastBulk = now }
+
+    /// The silence to tolerate in addition while data arrives, because a heartbeat may be queued behind it.
+    ///
+    /// A burst can fill a slow link's queue before any round trip shows it. A crash ends the data too.
+    func queueAllowance(now: Instant) -> Duration {
+        lastBulk.map { now - $0 < .milliseconds(150) } == true ? .milliseconds(700) : .zero
+    }
+
+    /// Starts watching the process in a new view.
+    mutating func admit(now: Instant) { (lastResponse, probeCount, evictedAt) = (now, 0, nil) }
+
+    /// Discounts the silence so far, because this process was paused and could not listen.
+    mutating func resume(now: Instant) {
+        (lastResponse, lastVouched, nextProbe, probeCount) = (now, now, now, 0)
+    }
+
+    /// Records that the process was dropped from the view, without having left.
+    mutating func evict(now: Instant) { evictedAt = now }
+
+    /// Records any packet from the process, and returns whether it disproves a recent eviction.
+    mutating func recordPacket(now: Instant) -> Bool {
+        guard let eviction = evictedAt.take(), now - eviction < .seconds(10) else { return false }
+        (factor, raisedAt) = (min(factor * 1.5, Self.largestFactor), now)
+        return true
+    }
+
+    /// The multiplier of the detection time, which false suspicions raise and time lowers.
+    func caution(now: Instant) -> Double {
+        guard factor > 1 else { return 1 }
+        let age: Double = (now - raisedAt).milliseconds / Self.factorLifetime.milliseconds
+        return 1 + (factor - 1) * max(1 - age, 0)
+    }
+
+    mutating func stopProbing() { probeCount = 0 }
+
+    /// Returns the probe that is due, if any.
+    mutating func takeProbe(slack: Duration, now: Instant) -> Probe? {
+        guard probeCount == 0 || now >= nextProbe else { return nil }
+        nextProbe = now + .milliseconds(probeCount < 5 ? 10 : 25) + slack / 8
+        defer { probeCount += 1 }
+        return probeCount == 0 || probeCount == 4 || probeCount % 8 == 7
+            ? .directAndHelpers : .direct
+    }
+}

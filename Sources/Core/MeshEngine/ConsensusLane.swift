@@ -1,0 +1,69 @@
+import MeshConsensus
+import MeshTransport
+import MeshWire
+
+/// Carries the consensus messages for one peer, as datagrams or on reliable channel 0.
+///
+/// Datagrams bypass congestion control, so large messages and bursts use the channel. Consensus retries
+/// whatever is not answered; the lane drops the retries of what the channel is still delivering.
+struct ConsensusLane: Sendable {
+    static let channel: ChannelNumber = 0
+    /// The bytes of commands and log entries that may leave as datagrams in one round trip.
+    private static let burstBytes: Int = 3000
+    private static let longestHold: Duration = .seconds(10)
+
+    /// The transfers on the channel; its queue limit bounds them.
+    private var inFlight: [SendToken: (transfer: Transfer, start: Instant)] = [:]
+    /// Until when the retries of each transfer are dropped.
+    private var holds: [Transfer: Instant] = [:]
+    private var burst: (bytes: Int, end: Instant) = (0, .zero)
+
+    mutating func send(_ message: OutgoingMessage, endpoint: inout Endpoint, now: Instant) {
+        let peer: NodeID = message.to.nodeID
+        if let transfer = message.transfer {
+            guard holds[transfer] ?? now <= now else { return }
+            if now >= burst.end {
+                // order: filtering does not depend on it
+                holds = holds.filter { $0.value > now }
+                burst = (0, now + (endpoint.roundTripTimeout(to: peer) ?? .zero) + .milliseconds(1))
+            }
+            burst.bytes += message.bytes.count
+            if message.isLarge || burst.bytes > Self.burstBytes {
+                return enqueue(message, transfer, endpoint: &endpoint, now: now)
+            }
+        }
+        endpoint.sendControl(machine: Engine.consensusMachine, message.bytes, to: peer)
+    }
+
+    mutating func finish(_ token: SendToken, _ outcome: SendOutcome, now: Instant) {
+        guard let (transfer, start) = inFlight.removeValue(forKey: token) else { return }
+        // The leader needs time of the same order to pass a command on to its followers.
+        let isHeld: Bool = outcome == .delivered && transfer.awaitsCommit
+        holds[transfer] = isHeld ? now + min((now - start) * 4, Self.longestHold) : nil
+    }
+
+    private mutating func enqueue(
+        _ message: OutgoingMessage,
+        _ transfer: Transfer,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        let options: SendOptions = SendOptions(
+            isOrdered: false,
+            expires: now + .seconds(60),
+            acknowledgesAtOnce: true
+        )
+        // If the channel is full, a later retry gets through.
+        guard
+            let token = try? endpoint.send(
+                message.bytes,
+                on: Self.channel,
+                to: message.to.nodeID,
+                options: options,
+                now: now
+            )
+        else { return }
+        inFlight[token] = (transfer, now)
+        holds[transfer] = now + .seconds(60)
+    }
+}
