@@ -81,8 +81,9 @@ let package = Package(
             providers: [.apt(["libsodium-dev"])]
         ),
         .target(name: "CLinux", path: "Sources/System/CLinux"),
-        // Without `pkgConfig`, which would warn library users about a package that only the CLI needs.
+        // Without `pkgConfig`, which would warn library users about packages that only the CLI needs.
         .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
+        .systemLibrary(name: "CMicrohttpd", path: "Sources/System/CMicrohttpd"),
         .target(
             name: "CBuildInfo",
             path: "Sources/System/CBuildInfo",
@@ -142,7 +143,10 @@ let package = Package(
         ),
         layer(
             "Lab/HuddleLab",
-            ["HuddleConsole", "HuddleControl", "Huddle", "MeshNet", "MeshWire"]
+            [
+                "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine",
+                "MeshFaults", "MeshNet", "MeshWire",
+            ]
         ),
         layer(
             "Lab/HuddleBench",
@@ -160,7 +164,7 @@ let package = Package(
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
-                "CBuildInfo", "CQREncode",
+                "CBuildInfo", "CMicrohttpd", "CQREncode",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -275,7 +279,8 @@ let package = Package(
             "CommandTests",
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole",
-                "HuddleCommand", "HuddleMedia", "Huddle", "MeshTransport", "MeshPlayback",
+                "HuddleCommand", "HuddleMedia", "Huddle", "MeshFaults", "MeshTransport",
+                "MeshPlayback",
                 "MeshTimeline", "MeshWire",
             ]
         ),

@@ -5,8 +5,9 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
-needed_packages=(libsodium-dev libqrencode-dev pkg-config)
-test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base)
+needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev pkg-config)
+test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
+    openssh-server openssh-client)
 
 # The released commit: the baseline for API compatibility and for which files count as new.
 release=48e4a48
@@ -52,10 +53,13 @@ has_package() {
     case $1 in
     libsodium-dev) pkg-config --exists libsodium 2>/dev/null || [ -e /usr/include/sodium.h ] ;;
     libqrencode-dev) pkg-config --exists libqrencode 2>/dev/null || [ -e /usr/include/qrencode.h ] ;;
+    libmicrohttpd-dev) pkg-config --exists libmicrohttpd 2>/dev/null || [ -e /usr/include/microhttpd.h ] ;;
     iproute2) command -v ip ;;
     dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;
     groff-base) command -v groff ;;
+    openssh-server) [ -x /usr/sbin/sshd ] ;;
+    openssh-client) command -v ssh ;;
     procps) command -v pgrep ;;
     binutils) command -v strip ;;
     dpkg-dev) command -v dpkg-shlibdeps ;;

@@ -1,4 +1,5 @@
 import Huddle
+import MeshFaults
 import Testing
 
 @Suite("huddle chat")
@@ -57,7 +58,7 @@ struct ChatTests {
         let guest: Node = try await ada.guest(of: ada.shell("huddle invite --link"))
         try waitForStatus("guest", in: ada)
         if isGuestAway {
-            await guest.setFaults(try LinkConditions(parsing: "down"), to: [])
+            await guest.withFaults { $0.add(FaultRule(nil, direction: .outgoing)) }
             try waitForStatus("guest.*away", in: ada)
         }
         let single: Program.Outcome = try ada.run("chat", "second", "--json")

@@ -1,4 +1,5 @@
 import Foundation
+import HuddleConsole
 import Testing
 
 @testable import HuddleCommand

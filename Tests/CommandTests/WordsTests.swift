@@ -77,7 +77,7 @@ struct WordsTests {
         #expect(own.code == 2)
         #expect(own.errors.contains("is this node; specify a peer"), "\(own.errors)")
         let spared = try home.run("fault", "set", "loss 0%", "--to", "9")
-        #expect(spared.output.contains("to port 9: no fault\n"), "\(spared.output)")
+        #expect(spared.output.contains("packets to port 9: no fault\n"), "\(spared.output)")
     }
 
     @Test("a chat line does not wait long for a member that is away")

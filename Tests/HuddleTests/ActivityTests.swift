@@ -1,3 +1,4 @@
+import MeshFaults
 import MeshEngine
 import MeshSession
 import MeshWire

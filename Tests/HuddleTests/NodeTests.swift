@@ -1,4 +1,5 @@
 import Foundation
+import MeshFaults
 import MeshConsensus
 import MeshEngine
 import MeshMessaging

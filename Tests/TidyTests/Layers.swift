@@ -7,6 +7,7 @@ enum Layers {
     static let imports: [String: Set<String>] = [
         "CBuildInfo": [],
         "CLinux": [],
+        "CMicrohttpd": [],
         "CQREncode": [],
         "CSodium": [],
         "MeshWire": [],
@@ -42,7 +43,10 @@ enum Layers {
             "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
             "MeshCrypto", "MessageCoding", "MeshWire",
         ],
-        "HuddleLab": ["HuddleConsole", "HuddleControl", "Huddle", "MeshNet", "MeshWire"],
+        "HuddleLab": [
+            "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine", "MeshFaults",
+            "MeshNet", "MeshWire",
+        ],
         "HuddleBench": [
             "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
             "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
@@ -51,7 +55,7 @@ enum Layers {
         "HuddleCommand": [
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
-            "MeshStore", "MeshFaults", "CBuildInfo", "CQREncode",
+            "MeshStore", "MeshFaults", "CBuildInfo", "CMicrohttpd", "CQREncode",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
@@ -126,6 +130,7 @@ enum Layers {
         "Sources/CLI/HuddleConsole/SystemCalls.swift",
         "Sources/CLI/HuddleCommand/SourceCommit.swift",
         "Sources/CLI/HuddleCommand/Terminal/QRCode.swift",
+        "Sources/CLI/HuddleCommand/Lab/MetricsServer.swift",
     ]
 
     /// The folders and files whose declarations may be public.

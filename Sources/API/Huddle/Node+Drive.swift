@@ -21,7 +21,7 @@ extension Node {
             throw HuddleError(.system, "cannot monitor the node's sockets: \(error)")
         }
         let deadline = timer { $0.deadlineCame() }
-        let due = timer { $0.sendDue() }
+        let due = timer { $0.releaseDelayed() }
         let rescan = timer { $0.rescanInterfaces() }
         let readers = timer { $0.pollReaders() }
         timers = [deadline, due, rescan, readers]
@@ -49,7 +49,7 @@ extension Node {
     private func receiveData(from index: Int) {
         for _ in 0..<4 {
             socket.sockets[index].receive(into: &received)
-            handleReceived()
+            handleReceived(isDiscovery: false)
             guard received.isFull else { return }
         }
     }
@@ -57,21 +57,28 @@ extension Node {
     private func receiveDiscovery(from index: Int) {
         guard let discovery else { return }
         discovery.receive(from: index, into: &received, now: loop.turnInstant)
-        handleReceived()
+        handleReceived(isDiscovery: true)
     }
 
-    private func handleReceived() {
+    private func handleReceived(isDiscovery: Bool) {
         guard !received.isEmpty else { return }
         loop.advance(to: received.instant)
         let now = loop.turnInstant
-        isDirty = true
-        received.forEach { bytes, from in
-            guard !socket.swallows(from, whose: knownAddresses) else { return }
-            engine.handle(.datagram(bytes, from: from), now: now)
-        }
+        received.forEach { take($0, from: $1, isDiscovery: isDiscovery, now: now) }
         // Readers on this thread answer within the turn, and those of others begin sooner.
         engine.hear(now: now, into: &outlets.events)
         deliverEvents()
+    }
+
+    /// Passes a datagram through the fault rules to the engine.
+    func take(_ bytes: RawSpan, from address: SocketAddress, isDiscovery: Bool, now: Instant) {
+        isDirty = true
+        if socket.isImpaired {
+            let node: NodeID? = engine.sender(of: bytes) ?? owner(of: address)
+            guard socket.admit(bytes, from: address, node: node, isDiscovery: isDiscovery, now: now)
+            else { return }
+        }
+        engine.handle(.datagram(bytes, from: address), now: now)
     }
 
     private func deadlineCame() {
@@ -110,7 +117,7 @@ extension Node {
         let now = loop.turnInstant
         let deadline = engine.poll(now: now, into: &outlets)
         if !outlets.batch.isEmpty {
-            socket.send(outlets.batch, now: now, whose: knownAddresses)
+            socket.send(outlets.batch, now: now, owner: owner)
             discovery?.send(outlets.batch, now: now)
         }
         outlets.batch.removeAll()
@@ -126,8 +133,11 @@ extension Node {
         loop.spoke()
     }
 
-    private func sendDue() {
-        socket.sendDue(now: loop.turnInstant)
+    private func releaseDelayed() {
+        for (address, bytes) in socket.releaseDue(now: loop.turnInstant) {
+            isDirty = true
+            engine.handle(.datagram(bytes.raw, from: address), now: loop.turnInstant)
+        }
         loop.arm(timers[1], at: socket.deadline)
     }
 
@@ -153,6 +163,8 @@ extension Node {
         }
     }
 
-    /// Where a node was seen in this life.
-    func knownAddresses(_ node: NodeID) -> [SocketAddress] { addresses[node] ?? [] }
+    /// Returns the node that is connected at `address`, or else one that was.
+    private func owner(of address: SocketAddress) -> NodeID? {
+        engine.node(at: address) ?? addresses.first { $0.value.contains(address) }?.key
+    }
 }

@@ -54,9 +54,8 @@ extension Node {
 
     /// A datagram came from the simulated network.
     package func receive(_ datagram: RawSpan, from sender: SocketAddress) {
-        guard !timers.isEmpty, !socket.swallows(sender, whose: knownAddresses) else { return }
-        isDirty = true
-        engine.handle(.datagram(datagram, from: sender), now: loop.turnInstant)
+        guard !timers.isEmpty else { return }
+        take(datagram, from: sender, isDiscovery: false, now: loop.turnInstant)
     }
 
     /// What is under way; `digests` asks for the state's digest too, which takes a moment.

@@ -32,54 +32,12 @@ extension Node {
         return Digest(Hash.plain(room.snapshot().raw, outputBytes: 32))
     }
 
-    // MARK: Faults
-
-    /// The faults in force.
-    package var faults: FaultReport {
-        FaultReport(
-            isImpaired: socket.isImpaired,
-            conditions: socket.conditions,
-            rules: socket.rules.map { FaultReport.Rule(peer: $0.peer, conditions: $0.conditions) },
-            cuts: socket.cuts
-        )
+    /// Reads or changes the fault rules in force.
+    @discardableResult
+    package func withFaults<Value: Sendable>(
+        _ body: @Sendable (inout FaultRules) -> Value
+    ) -> Value {
+        socket.rules.expire(now: loop.turnInstant)
+        return body(&socket.rules)
     }
-
-    /// Impairs every link, or those to `peers` alone.
-    package func setFaults(_ conditions: LinkConditions, to peers: [FaultPeer] = []) {
-        if peers.isEmpty { socket.set(conditions) }
-        for peer in peers { socket.set(conditions, to: peer) }
-    }
-
-    /// Cuts peers off, in both directions.
-    package func cut(_ peers: [FaultPeer]) {
-        socket.cut(peers)
-    }
-
-    /// Ends every cut and keeps the conditions.
-    package func heal() {
-        socket.heal()
-    }
-
-    /// Ends every fault.
-    package func clearFaults() {
-        socket.clear()
-    }
-}
-
-/// The faults of a node as a report shows them.
-package struct FaultReport: Sendable {
-    /// The conditions of the links to one peer.
-    package struct Rule: Sendable {
-        package var peer: FaultPeer
-        package var conditions: LinkConditions
-    }
-
-    /// Whether any fault is in force.
-    package var isImpaired: Bool
-    /// The conditions of every link without a rule.
-    package var conditions: LinkConditions
-    /// The rules, in the order they were given.
-    package var rules: [Rule]
-    /// The peers that are cut off.
-    package var cuts: [FaultPeer]
 }

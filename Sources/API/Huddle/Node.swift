@@ -155,6 +155,10 @@ public actor Node {
     public func resumeRoom() async throws(HuddleError) -> Room? {
         try requireNoRoom()
         guard let record = try storage.load() else { return nil }
+        return try await resume(record)
+    }
+
+    func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room {
         roomName = record.name
         storage.record = record
         switch await enter(.resuming, { .resumeRoom($0, record) }) {

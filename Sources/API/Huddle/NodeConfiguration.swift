@@ -45,6 +45,8 @@ public struct NodeConfiguration: Sendable {
     public var faultSeed: UInt64 = 1
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
+    /// The 32 bytes from which a node without a key file derives its identity; `nil` for a new one.
+    package var identitySeed: [UInt8]?
     /// Adapts the engine's limits and times; for tests and experiments.
     package var adapt: @Sendable (inout EngineConfiguration) -> Void = { _ in }
     /// Called on the node's thread, once for each other protocol version seen on the network.

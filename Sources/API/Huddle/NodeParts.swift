@@ -20,7 +20,8 @@ struct NodeParts: ~Copyable {
     init(_ configuration: NodeConfiguration) throws(HuddleError) {
         var secrets = SystemSecrets()
         let (isEphemeral, keyFile) = (configuration.isEphemeral, configuration.places.keyFile)
-        let identity = isEphemeral ? Identity(from: &secrets) : try Self.identity(keyFile)
+        let identity =
+            isEphemeral ? Self.identity(configuration, &secrets) : try Self.identity(keyFile)
         let lock: InstanceLock? = isEphemeral ? nil : try Self.lock(keyFile)
         let port = try Self.port(configuration)
         let loop: EventLoop
@@ -64,7 +65,7 @@ struct NodeParts: ~Copyable {
     /// The parts of a node in a simulation: all that it has of a machine is given.
     init(_ configuration: NodeConfiguration, in place: SimulatedPlace) {
         var secrets = place.secrets
-        let identity = Identity(from: &secrets)
+        let identity = Self.identity(configuration, &secrets)
         var engineConfiguration = EngineConfiguration(
             incarnation: secrets.word(),
             seed: secrets.word(),
@@ -91,6 +92,14 @@ struct NodeParts: ~Copyable {
         store = nil
         lock = nil
         self.secrets = secrets.fork()
+    }
+
+    private static func identity(
+        _ configuration: NodeConfiguration,
+        _ secrets: inout some SecretSource
+    ) -> Identity {
+        guard let seed = configuration.identitySeed else { return Identity(from: &secrets) }
+        return Identity(seed: seed.raw)
     }
 
     private static func identity(_ path: String) throws(HuddleError) -> Identity {

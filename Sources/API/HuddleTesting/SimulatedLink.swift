@@ -42,6 +42,7 @@ final class SimulatedLink: SimulatedPort {
 
     /// Records a datagram and passes it to the node, which replies in the same turn.
     func deliver(_ bytes: [UInt8], from sender: SocketAddress) {
+        guard !loop.postpone({ self.deliver(bytes, from: sender) }) else { return }
         core.state.withLock { state in
             state.delivered.datagrams += 1
             state.delivered.bytes += bytes.count

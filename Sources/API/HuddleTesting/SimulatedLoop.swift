@@ -13,6 +13,8 @@ final class SimulatedLoop: LoopBackend {
         var runner: JobRunner?
         var timers: [UInt64: Timer] = [:]
         var lastToken: UInt64 = 0
+        /// What happened to the node since it was suspended, if it is.
+        var backlog: [@Sendable () -> Void]?
     }
 
     private let core: SimulationCore
@@ -38,6 +40,21 @@ final class SimulatedLoop: LoopBackend {
         core.noteSpoken()
     }
 
+    // MARK: Suspension
+
+    var isSuspended: Bool { state.withLock { $0.backlog != nil } }
+
+    func suspend() { state.withLock { $0.backlog = $0.backlog ?? [] } }
+
+    func resume() {
+        for work in state.withLock({ $0.backlog.take() }) ?? [] { core.add(.call(work)) }
+    }
+
+    /// Keeps `work` for later and returns `true` if the node is suspended.
+    func postpone(_ work: @escaping @Sendable () -> Void) -> Bool {
+        state.withLock { $0.backlog?.append(work) != nil }
+    }
+
     // MARK: Jobs and turns
 
     func adopt(_ runner: JobRunner) {
@@ -54,6 +71,7 @@ final class SimulatedLoop: LoopBackend {
 
     /// Runs one of the node's jobs, in its turn.
     func run(_ job: LoopJob) {
+        guard !postpone({ self.run(job) }) else { return }
         let runner = state.withLock { $0.runner }
         core.touch(self)
         runner?.run(job)
@@ -87,6 +105,7 @@ final class SimulatedLoop: LoopBackend {
 
     /// Calls the handler if the timer still stands for this instant.
     func fire(_ token: UInt64, at instant: Instant) {
+        guard !postpone({ self.fire(token, at: instant) }) else { return }
         let handler = state.withLock { state -> (@Sendable () -> Void)? in
             guard let timer = state.timers[token], timer.deadline == instant else { return nil }
             state.timers[token]?.deadline = nil

@@ -1,7 +1,5 @@
 import Huddle
-import MeshCrypto
 import MeshFaults
-import MeshNet
 import MeshWire
 import Synchronization
 
@@ -48,7 +46,7 @@ public final class Simulation: Sendable {
     private let state = Mutex(State())
 
     /// Seconds since 1970 at the simulation's beginning; any recent time would do.
-    private static let unixOrigin: Int64 = 1_800_000_000
+    static let unixOrigin: Int64 = 1_800_000_000
     /// How much virtual time an entry may take.
     private static let entry = Duration.seconds(60)
     /// How long nothing may be under way before that counts as rest.
@@ -57,9 +55,12 @@ public final class Simulation: Sendable {
     private static let rest = Duration.milliseconds(250)
 
     /// A simulation without participants; the same seed gives the same run again.
-    public init(seed: UInt64) {
+    public convenience init(seed: UInt64) { self.init(seed: seed, isOrdered: false) }
+
+    /// If `isOrdered`, simultaneous events keep their order, so that a burst arrives as it was sent.
+    package init(seed: UInt64, isOrdered: Bool) {
         self.seed = seed
-        core = SimulationCore(seed: seed)
+        core = SimulationCore(seed: seed, isOrdered: isOrdered)
         network = SimulatedNetwork(core: core)
         clock = SimulationClock(core: core)
     }
@@ -107,26 +108,17 @@ public final class Simulation: Sendable {
     public var participants: [SimulatedParticipant] { state.withLock { $0.participants } }
 
     private func enter(_ name: String) async throws -> SimulatedParticipant {
-        let loop = SimulatedLoop(core: core)
-        let link = core.makeLink(loop)
-        var draws = SeededGenerator(seed: seed).stream("node", UInt64(link.index))
-        let place = SimulatedPlace(
-            loop: EventLoop(backend: loop),
-            port: link,
-            secrets: SeededSecrets(seed: draws.next()),
-            unixOrigin: Self.unixOrigin
-        )
         var places = Places(below: "")
         // Attachments are in memory: a simulation touches no disk.
         places.cache = ""
         let configuration = NodeConfiguration(name: name, places: places)
+        let index: Int = core.state.withLock { $0.links.count }
         let node: Node
         do {
-            node = try await Node.start(configuration, in: place)
+            node = try await SimulatedHost(configuration, index: index, in: self).node
         } catch {
             throw SimulationError.notAdmitted(participant: name, "\(error)")
         }
-        link.attach(node)
         let host = await participants.first { !$0.isGone }?.node.room
         do {
             if let host {
@@ -136,7 +128,7 @@ public final class Simulation: Sendable {
             }
             let participant = SimulatedParticipant(
                 name: name,
-                index: link.index,
+                index: index,
                 node: node,
                 core: core
             )
@@ -150,7 +142,7 @@ public final class Simulation: Sendable {
             state.withLock { $0.participants.append(participant) }
             return participant
         } catch {
-            core.unplug(link.index)
+            core.unplug(index)
             await node.crash()
             // A host has four at most.
             await host?.closeInvites()

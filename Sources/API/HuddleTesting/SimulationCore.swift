@@ -93,8 +93,8 @@ final class SimulationCore: Sendable {
     /// Events in a row, after which the main thread does something else.
     private static let events = 1024
 
-    init(seed: UInt64) {
-        state = Mutex(State(network: VirtualNetwork(seed: seed)))
+    init(seed: UInt64, isOrdered: Bool) {
+        state = Mutex(State(network: VirtualNetwork(seed: seed, isOrdered: isOrdered)))
         GlobalJobs.begin()
     }
 
@@ -269,14 +269,6 @@ final class SimulationCore: Sendable {
     func plan(_ event: Event, at instant: Instant) {
         state.withLock { state in
             if !state.isClosed { state.network.schedule.plan(event, at: instant) }
-        }
-    }
-
-    func makeLink(_ loop: SimulatedLoop) -> SimulatedLink {
-        state.withLock { state in
-            let link: SimulatedLink = .init(index: state.links.count, core: self, loop: loop)
-            state.links.append(link)
-            return link
         }
     }
 

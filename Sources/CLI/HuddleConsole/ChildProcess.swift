@@ -17,12 +17,13 @@ package struct ChildProcess: Sendable {
         case descriptor(Int32)
     }
 
-    /// Starts this same program with other arguments, in a process group of its own.
+    /// Starts this same program, or another from `PATH`, in a process group of its own.
     ///
     /// It reads from `input`, if given. Every descriptor but the three streams and `passing`, which becomes descriptor
     /// 3, is closed. `newSession` also cuts it off from the terminal. Throws the system's reason.
     package static func start(
         _ arguments: [String],
+        program: String = executable,
         environment: [String],
         input: Int32? = nil,
         output: Stream,
@@ -68,13 +69,13 @@ package struct ChildProcess: Sendable {
         unsafe posix_spawnattr_setsigmask(&attributes, &none)
 
         var id = pid_t()
-        let code = unsafe withCStrings([executable] + arguments) { words in
+        let code = unsafe withCStrings([program] + arguments) { words in
             unsafe withCStrings(environment) { variables in
-                unsafe posix_spawn(&id, executable, &actions, &attributes, words, variables)
+                unsafe posix_spawnp(&id, program, &actions, &attributes, words, variables)
             }
         }
         guard code == 0 else {
-            throw Failure("system", "cannot start \(executable): \(systemMessage(code))")
+            throw Failure("system", "cannot start \(program): \(systemMessage(code))")
         }
         return ChildProcess(id: id)
     }

@@ -1,32 +1,96 @@
 import Huddle
 import MeshCrypto
 import MeshFaults
+import MeshNet
 import MeshWire
 
 extension ControlServer {
-    func setFault(_ text: String?, to: [String], cut: [String]) async throws -> FaultList {
+    func setFault(
+        _ text: String?,
+        to: [String],
+        cut: [String],
+        direction: String?,
+        duration: String?
+    ) async throws -> FaultList {
         let cuts = try await peers(cut, field: "cut")
-        let targets = try await peers(to, field: "to")
-        if let text {
-            let conditions: LinkConditions
-            do {
-                conditions = try LinkConditions(parsing: text)
-            } catch {
-                throw ControlFailure("fault", error.description, exit: 2)
-            }
-            await node.setFaults(conditions, to: targets)
+        let targets: [FaultPeer?] = to.isEmpty ? [nil] : try await peers(to, field: "to")
+        let chosen: FaultDirection? = direction.flatMap(FaultDirection.init)
+        guard direction == nil || chosen != nil else {
+            throw ControlFailure.request("'direction' of 'fault.set' must be out, in or both")
         }
-        await node.cut(cuts)
+        let parser: ConditionsParser?
+        let expiry: Instant?
+        do {
+            parser = try text.map(ConditionsParser.init)
+            expiry = try duration.map { try loop.now + FaultUnits.time($0, "for") }
+        } catch {
+            throw ControlFailure("fault", "\(error)", exit: 2)
+        }
+        let added: [FaultRule] =
+            targets.compactMap { peer in
+                parser.map {
+                    FaultRule(
+                        $0.conditions,
+                        peer: peer,
+                        direction: chosen ?? .outgoing,
+                        expiry: expiry
+                    )
+                }
+            } + cuts.map { FaultRule(nil, peer: $0, direction: chosen ?? .both, expiry: expiry) }
+        let fits: Bool = await node.withFaults { rules in
+            var changed: FaultRules = rules
+            for rule in added { changed.add(rule) }
+            if changed.entries.count <= FaultRules.limit { rules = changed }
+            return changed.entries.count <= FaultRules.limit
+        }
+        guard fits else {
+            throw ControlFailure("fault", "a node has at most \(FaultRules.limit) rules", exit: 2)
+        }
+        var list: FaultList = await listFaults()
+        list.warnings = parser?.warnings.isEmpty == false ? parser?.warnings : nil
+        return list
+    }
+
+    func removeFault(_ number: Int) async throws -> FaultList {
+        let isRemoved: Bool = await node.withFaults { rules in
+            defer { rules.remove { $0.id == number } }
+            return rules.entries.contains { $0.id == number }
+        }
+        guard isRemoved else {
+            throw ControlFailure(
+                "noRule",
+                "there is no rule \(number)",
+                hint: "run 'huddle fault list' to see the numbers",
+                exit: 2
+            )
+        }
         return await listFaults()
     }
 
     func listFaults() async -> FaultList {
-        let faults = await node.faults
-        return FaultList(
-            conditions: faults.conditions.isPerfect ? "" : faults.conditions.description,
-            rules: faults.rules.map { .init(to: text($0.peer), conditions: "\($0.conditions)") },
-            cuts: faults.cuts.map { text($0) }
-        )
+        await FaultList(node.withFaults(\.entries), members: node.members, now: loop.now)
+    }
+
+    /// Measures the link to a peer, and sends a `sample` event to `connection` for each probe.
+    func probe(_ plan: ProbePlan, on connection: Int) async throws {
+        try plan.validate()
+        let session: Session = try await requireRoom().shared
+        let wanted: NodeID = try await member(plan.peer)
+        guard
+            let peer = await session.participants.last(where: { $0.node == wanted && $0.isPresent })
+        else {
+            throw ControlFailure(
+                "noPeer",
+                "'\(plan.peer)' is away or not in the room's shared session",
+                hint: "run 'huddle peers' to list the peers",
+                exit: 4
+            )
+        }
+        let topic: String = "samples \(connection)"
+        self.connection(connection)?.topics.insert(topic)
+        try await probes.measure(plan, peer: peer, in: session) { sample in
+            self.assumeIsolated { $0.publish(topic, .sample, sample) }
+        }
     }
 
     private func peers(_ texts: [String], field: String) async throws -> [FaultPeer] {
@@ -34,49 +98,37 @@ extension ControlServer {
             throw ControlFailure.request("'\(field)' of 'fault.set' must be an array of strings")
         }
         var peers: [FaultPeer] = []
-        let members = await node.members
         for text in texts {
             if let port = UInt16(text), port > 0 {
                 peers.append(.port(port))
             } else if let address = SocketAddress(text) {
                 peers.append(.address(address))
-            } else if let node = NodeID(fingerprint: text) {
-                peers.append(.node(node))
             } else {
-                let wanted = text.uppercased()
-                let named = members.filter {
-                    $0.name == text || wanted.count >= 4 && $0.node.fingerprint.hasPrefix(wanted)
-                }
-                guard named.count == 1 else {
-                    throw ControlFailure(
-                        "noPeer",
-                        named.isEmpty
-                            ? "'\(text)' is not a port, an address, or a member's "
-                                + "fingerprint or name"
-                            : "'\(text)' matches more than one member",
-                        hint: "run 'huddle peers' to list the peers",
-                        exit: 2
-                    )
-                }
-                guard !named[0].isLocal else {
-                    throw ControlFailure(
-                        "noPeer",
-                        "'\(text)' is this node; specify a peer",
-                        hint: "run 'huddle peers' to list the peers",
-                        exit: 2
-                    )
-                }
-                peers.append(.node(named[0].node))
+                peers.append(.node(try await member(text)))
             }
         }
         return peers
     }
 
-    private func text(_ peer: FaultPeer) -> String {
-        switch peer {
-        case .address(let address): address.description
-        case .port(let port): "port \(port)"
-        case .node(let node): node.shortFingerprint
+    /// Returns the peer with this name, fingerprint or start of a fingerprint.
+    private func member(_ text: String) async throws -> NodeID {
+        if let node = NodeID(fingerprint: text) { return node }
+        let wanted = text.uppercased()
+        let named = await node.members.filter {
+            $0.name == text || wanted.count >= 4 && $0.node.fingerprint.hasPrefix(wanted)
         }
+        if named.count == 1, !named[0].isLocal { return named[0].node }
+        let problem: String =
+            switch named.count {
+            case 0: "is not the name or fingerprint of a member"
+            case 1: "is this node; specify a peer"
+            default: "matches more than one member"
+            }
+        throw ControlFailure(
+            "noPeer",
+            "'\(text)' \(problem)",
+            hint: "run 'huddle peers' to list the peers",
+            exit: 2
+        )
     }
 }

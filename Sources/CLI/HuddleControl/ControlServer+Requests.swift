@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Huddle
 import MeshCrypto
+import MeshFaults
 import MeshWire
 
 extension ControlServer {
@@ -20,11 +21,19 @@ extension ControlServer {
         case .leaveRoom: return try await leaveRoom()
         case .openInvite: return try await openInvite()
         case .closeInvites: await node.closeInvites()
-        case .setFault(let cut, let to, let conditions):
-            return try await setFault(conditions, to: to ?? [], cut: cut ?? [])
+        case .setFault(let cut, let to, let conditions, let direction, let duration):
+            return try await setFault(
+                conditions,
+                to: to ?? [],
+                cut: cut ?? [],
+                direction: direction,
+                duration: duration
+            )
+        case .removeFault(let number): return try await removeFault(number)
         case .clearFaults(let cutsOnly):
-            if cutsOnly == true { await node.heal() } else { await node.clearFaults() }
+            await node.withFaults { $0.remove { cutsOnly != true || $0.rule.isCut } }
             return await listFaults()
+        case .probe(let plan): try await probe(plan, on: connection)
         case .listFaults: return await listFaults()
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
         case .sendChat(let text): return try await sendChat(text)

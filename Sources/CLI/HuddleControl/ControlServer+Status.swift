@@ -28,7 +28,7 @@ extension ControlServer {
             sessions: sessions(),
             invites: node.openSlots.map { $0 < 10 ? "0\($0)" : "\($0)" },
             incompatible: incompatible.isEmpty ? nil : incompatible,
-            faults: node.faults.isImpaired ? listFaults() : nil,
+            faults: node.withFaults(\.entries.isEmpty) ? nil : listFaults(),
             storeFailure: node.storeFailure,
             messages: node.messageStatistics
         )
@@ -145,9 +145,9 @@ extension ControlServer {
                 via: via,
                 address: link?.address.description,
                 silentMilliseconds: milliseconds(silence),
-                rttMilliseconds: milliseconds(figures?.roundTrip),
+                rttMilliseconds: milliseconds(figures?.recentRoundTrip),
                 rttMinimumMilliseconds: milliseconds(figures?.roundTripMinimum),
-                jitterMilliseconds: milliseconds(figures?.jitter),
+                jitterMilliseconds: milliseconds(figures?.recentJitter),
                 lossPercent: figures.map { ($0.loss * 10_000).rounded() / 100 },
                 datagramsSent: figures?.packetsSent,
                 datagramsReceived: figures?.packetsReceived,

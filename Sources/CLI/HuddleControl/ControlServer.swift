@@ -15,6 +15,7 @@ package actor ControlServer {
     private var nextConnection = 1
     var chat = ChatRoom()
     var notices = NoticeLog()
+    let probes: ProbeService
     private var watches: [Int: Task<Void, Never>] = [:]
     private var nextWatch = 1
     /// The room that `huddle up` made because there was none, until it gives way to an invitation.
@@ -41,6 +42,7 @@ package actor ControlServer {
     ) throws(ControlFailure) {
         self.node = node
         loop = node.loop
+        probes = ProbeService(node: node)
         self.version = version
         self.onNotice = onNotice
         self.onDown = onDown
@@ -73,6 +75,7 @@ package actor ControlServer {
         }
         watch { await $0.followRoom() }
         watch { await $0.followNotices() }
+        watch { await $0.probes.run() }
     }
 
     /// Closes everything and removes the socket's file.

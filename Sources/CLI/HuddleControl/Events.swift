@@ -3,7 +3,7 @@ package enum EventKind: String, Sendable {
     case chat, joined, away, returned, left
     case inviteUsed, inviteBurned
     case view, merged, conflict, settled
-    case value, notice
+    case value, notice, sample
 }
 
 /// A chat line, or a change of presence, which has only `from`.

@@ -10,7 +10,15 @@ package enum Request: Codable, Sendable {
     case createRoom(name: String)
     case joinRoom(target: String, at: String? = nil)
     case adoptPrimary, leaveRoom, openInvite, closeInvites, listFaults, listNotices
-    case setFault(cut: [String]?, to: [String]? = nil, conditions: String? = nil)
+    case setFault(
+        cut: [String]?,
+        to: [String]? = nil,
+        conditions: String? = nil,
+        direction: String? = nil,
+        duration: String? = nil
+    )
+    case removeFault(number: Int)
+    case probe(plan: ProbePlan)
     case clearFaults(cutsOnly: Bool?)
     case verifyKey(fingerprint: String)
     case sendChat(text: String)
@@ -52,7 +60,7 @@ package enum Request: Codable, Sendable {
     )
 
     private enum CodingKeys: String, CodingKey {
-        case status, peers, sessions, down, subscribe
+        case status, peers, sessions, down, subscribe, probe
         case createRoom = "room.create"
         case joinRoom = "room.join"
         case adoptPrimary = "room.adopt"
@@ -60,6 +68,7 @@ package enum Request: Codable, Sendable {
         case openInvite = "invite.open"
         case closeInvites = "invite.close"
         case setFault = "fault.set"
+        case removeFault = "fault.remove"
         case clearFaults = "fault.clear"
         case listFaults = "fault.list"
         case verifyKey = "keys.verify"
@@ -95,7 +104,7 @@ package enum Request: Codable, Sendable {
             let nested: JSON = [op: json]
             self = try JSONDecoder().decode(Self.self, from: Data(nested.description.utf8))
         } catch DecodingError.keyNotFound(let key, _) {
-            throw ControlFailure.request("'\(op)' requires '\(key.stringValue)' (a string)")
+            throw ControlFailure.request("'\(op)' requires '\(key.stringValue)'")
         } catch DecodingError.typeMismatch(let type, let context), DecodingError.valueNotFound(
             let type,
             let context
@@ -103,9 +112,15 @@ package enum Request: Codable, Sendable {
         {
             let key: String = context.codingPath.dropFirst().first?.stringValue ?? ""
             let isString: Bool = type == String.self && context.codingPath.count == 2
+            let other: String =
+                key == "plan"
+                ? "a probe plan" : key == "number" ? "a number" : "an array of strings"
             let expected: String =
-                type == Bool.self ? "true or false" : isString ? "a string" : "an array of strings"
+                type == Bool.self ? "true or false" : isString ? "a string" : other
             throw ControlFailure.request("'\(key)' of '\(op)' must be \(expected)")
+        } catch DecodingError.dataCorrupted(let context) {
+            let key: String = context.codingPath.last?.stringValue ?? op
+            throw ControlFailure.request("'\(key)' of '\(op)' has an invalid value")
         }
         if case .startActivity(let activity, let title, _) = self {
             // Codable hides repeated keys, and the difference between `null` and no payload.

@@ -79,18 +79,6 @@ package struct SessionInfo: Codable, Sendable {
     package let participants: [Participant]
 }
 
-/// The injected faults; the response to every `fault` request.
-package struct FaultList: Codable, Sendable {
-    package struct Rule: Codable, Sendable {
-        package let to: String
-        package let conditions: String
-    }
-
-    package let conditions: String
-    package let rules: [Rule]
-    package let cuts: [String]
-}
-
 /// Another member; the measurements are absent without a connection.
 package struct PeerInfo: Codable, Sendable {
     package let name: String

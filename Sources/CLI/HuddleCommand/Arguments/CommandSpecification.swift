@@ -98,3 +98,12 @@ struct CommandSpecification: Sendable {
 
 /// The option that every reporting command has.
 let jsonOption = OptionSpecification.flag("--json", "print JSON, one object per line")
+
+let csvOption: OptionSpecification = .flag("--csv", "print a CSV table, without the summary")
+
+let directionOption: OptionSpecification = .value(
+    "--direction",
+    "WAY",
+    "which packets are affected: out, in or both",
+    choices: ["out", "in", "both"]
+)

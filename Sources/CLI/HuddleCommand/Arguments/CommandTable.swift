@@ -101,6 +101,7 @@ let commandTable: [CommandSpecification] = [
             .value("--name", "NAME", "set and remember the display name (default: user@host)"),
             .value("--port", "PORT", "UDP data port (default: any free port)"),
             .value("--fault", "TEXT", "inject faults into outgoing packets", repeatable: true),
+            .value("--metrics", "ADDRESS", "serve OpenMetrics at this local port or IP:PORT"),
             .flag("--detach", "run in the background; return when the node is ready"),
             .flag("--no-room", "start without a room and wait for 'huddle join'"),
             .flag("--loopback", "use only the loopback interface"),
@@ -304,28 +305,129 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "fault",
-        operands: "set|clear|list [TEXT]",
+        operands: "set|remove|clear|list [TEXT|NUMBER]",
         summary: "inject loss, delay or partitions into the running node",
         discussion: [
             "TEXT combines these settings, separated by spaces: loss 5%, loss_burst 3, "
                 + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
-                + "10Mbit/s, queue 25pkt, mtu 1280B, down. They affect outgoing packets only, to "
-                + "all peers unless --to is given.",
-            "PEER is a name, a fingerprint or its prefix, an address, or a port.",
+                + "10Mbit/s, queue 25pkt, mtu 1280B, down. The syntax of tc-netem also works.",
+            "Conditions affect outgoing packets only, and a cut affects both directions, unless "
+                + "--direction is given. Cuts apply first, and otherwise the newest rule that "
+                + "matches a packet. 'list' shows each rule's number, and its requested and "
+                + "realized effects.",
+            "PEER is a name, a fingerprint or its prefix, an address, or a port. A rule for a "
+                + "name or fingerprint follows that node to any address.",
         ],
         examples: [
             "huddle fault set 'loss 5% delay 20ms'",
-            "huddle fault set --cut 192.168.1.20:41002",
+            "huddle fault set 'rtt 100ms' --to bob --direction both --for 1min",
+            "huddle fault set --cut bob",
             "huddle fault clear",
         ],
-        operandCount: 1...2,
-        verbs: ["set", "clear", "list"],
+        operandCount: 1...64,
+        verbs: ["set", "remove", "clear", "list"],
         options: [
-            .value("--to", "PEER", "affect only packets to this peer", repeatable: true),
+            .value("--to", "PEER", "affect only the link to this peer", repeatable: true),
             .value("--cut", "PEER", "drop all packets to and from this peer", repeatable: true),
+            directionOption,
+            .value("--for", "TIME", "remove the rule after this time, such as 30s"),
             jsonOption,
         ],
         body: FaultCommand.run
+    ),
+    CommandSpecification(
+        name: "ping",
+        operands: "PEER",
+        summary: "measure round-trip time and loss to a member",
+        discussion: [
+            "Prints each reply, then percentiles, jitter and loss. Times count from when a "
+                + "probe was due, so a stall shows in every probe that it delays. A probe is lost "
+                + "after 3 s on the fast lane and 30 s on the reliable lane. PEER must run 'huddle "
+                + "up'. Exits with status 4 if there is no reply."
+        ],
+        examples: ["huddle ping bob --lane fast --count 500 --interval 10ms"],
+        operandCount: 1...1,
+        options: [
+            .value("--count", "N", "number of probes (default: 10)"),
+            .value("--interval", "TIME", "time between probes (default: 200ms)"),
+            .value("--size", "BYTES", "size of each probe and reply (default: 64)"),
+            .value("--lane", "LANE", "reliable (default) or fast", choices: ["reliable", "fast"]),
+            csvOption, jsonOption,
+        ],
+        body: PingCommand.run
+    ),
+    CommandSpecification(
+        name: "perf",
+        operands: "PEER",
+        summary: "measure goodput and latency under load to a member",
+        discussion: [
+            "Fills the link with reliable messages. For each second and in total, prints what "
+                + "the receiver read, what the sender retransmitted, and the round-trip time of "
+                + "small messages on another channel. PEER must run 'huddle up'."
+        ],
+        examples: ["huddle perf bob --seconds 5 --reverse"],
+        operandCount: 1...1,
+        options: [
+            .value("--seconds", "N", "duration (default: 10)"),
+            .flag("--reverse", "let the peer send"),
+            csvOption, jsonOption,
+        ],
+        body: PerfCommand.run
+    ),
+    CommandSpecification(
+        name: "top",
+        summary: "show peers, rates, the leader and faults every second",
+        options: [.value("--count", "N", "exit after this many updates")],
+        body: TopCommand.run
+    ),
+    CommandSpecification(
+        name: "lab",
+        operands: "sweep|new|check|run|diff|relay [PATH...]",
+        summary: "run latency and loss experiments",
+        discussion: [
+            "'sweep' measures both lanes between two nodes, for each combination of --loss and "
+                + "--rtt. 'new FILE' creates an experiment file, 'check FILE' validates one, and "
+                + "'run FILE' performs it. 'diff DIR DIR' compares two results. The exit status "
+                + "is 3 if an expectation fails, and 1 if the requested faults did not happen.",
+            "'relay' forwards any program's datagrams from --listen to --to, and the replies back. Both take "
+                + "IP:PORT, or a port on loopback. The conditions apply in both directions unless "
+                + "--direction is given; 'out' leads to the server. On Ctrl-C, it prints the "
+                + "requested and realized effects.",
+            "'agent' is the process that 'run' starts for each node.",
+        ],
+        examples: [
+            "huddle lab sweep --loss 0%,5%,20% --rtt 10ms,100ms --out results",
+            "huddle lab run first.json5 --backend ssh --hosts ada,bob",
+            "huddle lab relay --listen 9000 --to 2112 --fault 'rtt 80ms loss 2%'",
+        ],
+        operandCount: 1...3,
+        verbs: ["sweep", "new", "check", "run", "diff", "relay", "agent"],
+        options: [
+            .value("--out", "DIR", "write the results and report.html to this folder"),
+            .value("--seed", "N", "seed of the faults (default: the file's, or 1)"),
+            .value(
+                "--backend",
+                "NAME",
+                "simulated (default), processes or ssh",
+                choices: ["simulated", "processes", "ssh"]
+            ),
+            .value("--hosts", "LIST", "ssh: the hosts that the nodes are assigned to in turn"),
+            .value("--remote-huddle", "PATH", "ssh: the program on those hosts (default: huddle)"),
+            .value("--ssh-config", "FILE", "ssh: use this configuration file"),
+            .value("--loss", "LIST", "sweep: loss in each direction (default: 0%,5%,20%)"),
+            .value("--rtt", "LIST", "sweep: round-trip times (default: 10ms,100ms)"),
+            .value("--rate", "LIST", "sweep: link rates (default: 10Mbit/s)"),
+            .value("--duration", "TIME", "sweep: length of each run (default: 15s)"),
+            .value("--fail-over", "PERCENT", "diff: exit with 3 if a metric changes by more"),
+            .value("--listen", "ADDRESS", "relay: where clients send"),
+            .value("--to", "ADDRESS", "relay: the server"),
+            .value("--fault", "TEXT", "relay: conditions, as for 'huddle fault'", repeatable: true),
+            directionOption,
+            .flag("--remote", "agent: listen on the network", hidden: true),
+            jsonOption,
+        ],
+        isOfNode: false,
+        body: LabCommand.run
     ),
     CommandSpecification(
         name: "keys",

@@ -59,70 +59,15 @@ enum DownCommand {
     }
 }
 
-/// `huddle fault`: impairs the running node's own links.
-enum FaultCommand {
-    @MainActor
-    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let verb = invocation.operands[0]
-        let text = invocation.operands.count > 1 ? invocation.operands[1] : nil
-        let cuts = invocation.all("--cut")
-        let request: Request
-        switch verb {
-        case "set":
-            guard text != nil || !cuts.isEmpty else {
-                throw .usage(
-                    "'huddle fault set' needs conditions such as 'loss 5% delay 20ms', or "
-                        + "--cut PEER",
-                    command: "fault"
-                )
-            }
-            request = .setFault(cut: cuts, to: invocation.all("--to"), conditions: text)
-        default:
-            guard text == nil, cuts.isEmpty, !invocation.has("--to") else {
-                throw .usage(
-                    "'huddle fault \(verb)' does not take conditions, --to or --cut",
-                    command: "fault"
-                )
-            }
-            request = verb == "clear" ? .clearFaults(cutsOnly: nil) : .listFaults
-        }
-        return try invocation.run(request, words)
-    }
-
-    private static func words(_ answer: FaultList) -> String {
-        let (conditions, cuts, rules) = (answer.conditions, answer.cuts, answer.rules)
-        guard !conditions.isEmpty || !cuts.isEmpty || !rules.isEmpty else {
-            return "no faults are being injected"
-        }
-        var lines: [String] = []
-        if !conditions.isEmpty { lines.append("every link: \(conditions)") }
-        for rule in rules { lines.append("to \(rule.to.printable): \(conditionsText(rule))") }
-        for cut in cuts { lines.append("cut off: \(cut)") }
-        lines.append(Style.dim("run 'huddle fault clear' to remove all faults"))
-        return lines.joined(separator: "\n")
-    }
-
-    /// The conditions of a rule for one peer; a rule can also say that this link has none.
-    static func conditionsText(_ rule: FaultList.Rule) -> String {
-        let text = rule.conditions.printable
-        return text.isEmpty ? "no fault" : text
-    }
-}
-
 /// `huddle demo`: the whole story on one machine.
 enum DemoCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let fault = invocation.value("--fault") ?? "loss 5% delay 20ms"
-        let conditions: LinkConditions
-        do {
-            conditions = try LinkConditions(parsing: fault)
-        } catch {
-            throw .usage("--fault: \(error.description)", command: "demo")
-        }
+        let conditions: String = try invocation.faultConditions()?.description ?? fault
         return try Demo.run(
             fault: fault,
-            conditions: conditions.description,
+            conditions: conditions,
             keepsFolder: invocation.has("--keep"),
             isJSON: invocation.wantsJSON
         )

@@ -113,15 +113,9 @@ enum StatusCommand {
     }
 
     private static func faults(_ status: Status) -> [String] {
-        guard let faults = status.faults else { return [] }
-        var parts: [String] = []
-        if !faults.conditions.isEmpty { parts.append(faults.conditions) }
-        for rule in faults.rules {
-            parts.append("\(FaultCommand.conditionsText(rule)) to \(rule.to.printable)")
+        (status.faults?.active ?? []).map {
+            Style.red("fault".padded(8)) + FaultCommand.summary($0)
         }
-        let cuts = faults.cuts
-        if !cuts.isEmpty { parts.append("cut off: \(cuts.joined(separator: ", "))") }
-        return ["\(Style.red("fault".padded(8)))\(parts.joined(separator: "; "))"]
     }
 
     private static func label(_ text: String) -> String { Style.dim(text.padded(8)) }

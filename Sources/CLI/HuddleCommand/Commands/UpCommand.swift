@@ -46,13 +46,8 @@ enum UpCommand {
             throw .usage("a room name must be 1 to 64 bytes long", command: "up")
         }
         _ = try policy(invocation)
-        let text = invocation.all("--fault").joined(separator: " ")
-        guard !text.isEmpty else { return configuration }
-        do {
-            configuration.faults = try LinkConditions(parsing: text)
-        } catch {
-            throw .usage("--fault: \(error.description)", command: "up")
-        }
+        _ = try invocation.address("--metrics")
+        configuration.faults = try invocation.faultConditions()
         return configuration
     }
 
@@ -92,7 +87,12 @@ enum UpCommand {
         let path = try ControlSocketPath.path(invocation)
         let server: ControlServer
         let greeting: Greeting
-        do {
+        var metrics: MetricsServer?
+        defer { withExtendedLifetime(metrics) {} }
+        do throws(Failure) {
+            if let address = try invocation.address("--metrics") {
+                metrics = try MetricsServer(address, controlSocket: path)
+            }
             server = try ControlServer(
                 node: node,
                 path: path,

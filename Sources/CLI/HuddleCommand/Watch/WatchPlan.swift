@@ -38,13 +38,7 @@ struct WatchPlan {
         settings.offset = try Self.seconds("--offset", invocation, upTo: 86_400)
         settings.outputLatency = try Self.seconds("--delay", invocation, upTo: 2)
         for word in invocation.all("--wait-for") { waits.append(try Self.wait(word)) }
-        let text = invocation.all("--fault").joined(separator: " ")
-        guard !text.isEmpty else { return }
-        do {
-            faults = try LinkConditions(parsing: text)
-        } catch {
-            throw .usage("--fault: \(error.description)", command: "watch")
-        }
+        faults = try invocation.faultConditions()
     }
 
     /// Whether this is an address of the web and no file.

@@ -2,7 +2,7 @@
 ///
 /// Near means at most two edits (a letter more, less, other, or two swapped), and fewer than half its letters;
 /// or that `word` begins exactly one of them.
-func suggestion(for word: String, among words: [String]) -> String? {
+package func suggestion(for word: String, among words: [String]) -> String? {
     let scored = words.map { ($0, distance(Array(word), Array($0))) }
     let limit = min(2, (word.count - 1) / 2)
     if let best = scored.filter({ $0.1 <= limit }).min(by: { $0.1 < $1.1 }) { return best.0 }

@@ -1,0 +1,162 @@
+import Foundation
+import Glibc
+import Huddle
+import HuddleConsole
+import HuddleLab
+import MeshNet
+import MeshWire
+import Synchronization
+
+/// `huddle lab run`: performs an experiment, prints its outcome and writes its results.
+enum ExperimentCommand {
+    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        let experiment: Experiment = try ExperimentFile.read(invocation.operands[1])
+        return try await perform(experiment, invocation) {
+            $0.runs.map(text).joined(separator: "\n\n")
+        }
+    }
+
+    /// Applies the options of `invocation` to the experiment, runs it, and returns the exit code.
+    static func perform(
+        _ given: Experiment,
+        _ invocation: Invocation,
+        describe: (ExperimentSummary) -> String
+    ) async throws(Failure) -> Int32 {
+        var experiment: Experiment = given
+        experiment.seed = try invocation.number("--seed", in: 0...UInt64.max) ?? given.seed
+        experiment.backend =
+            try invocation.choice("--backend", BackendKind.init)
+            ?? (invocation.has("--hosts") ? .ssh : given.backend)
+        let hosts: RemoteHosts? = try hosts(invocation, backend: experiment.backend)
+        let directory: RunDirectory? = invocation.value("--out").map(RunDirectory.init)
+        try directory?.prepare()
+        let replay: [String] =
+            ["huddle", "lab"] + invocation.operands
+            + invocation.words(except: ["--out", "--json", "--seed"])
+            + ["--seed", "\(experiment.seed)"]
+        let progress: ProgressLine = ProgressLine(
+            runs: experiment.runCount,
+            seconds: experiment.duration
+        )
+        let result: ExperimentResult
+        do {
+            defer { progress.clear() }
+            result = try await ExperimentResult(
+                running: experiment,
+                hosts: hosts,
+                replay: replay.map(quoted).joined(separator: " "),
+                progress: progress.show
+            )
+        }
+        let summary: ExperimentSummary = result.summary
+        if !invocation.wantsJSON {
+            let source: String =
+                summary.backend == .simulated ? "simulated" : "real, \(summary.backend)"
+            Terminal.print(
+                "\(describe(summary))\n\n\(summary.name.printable): \(summary.verdict) (\(source))"
+            )
+            Terminal.print(Style.dim("replay: \(summary.replay.printable)"))
+        }
+        try directory?.write(result)
+        if invocation.wantsJSON {
+            Terminal.print(RunDirectory.json(summary))
+        } else if let directory {
+            Terminal.print("report: \(directory.path.printable)/report.html")
+        }
+        return [.passed: ExitCode.success, .failed: ExitCode.expectation][summary.verdict]
+            ?? ExitCode.failure
+    }
+
+    /// Quotes a word for the shell, if it needs that.
+    static func quoted(_ word: String) -> String {
+        let isPlain: Bool =
+            !word.isEmpty
+            && word.allSatisfy {
+                $0.isASCII && ($0.isLetter || $0.isNumber || "%,./:@_-".contains($0))
+            }
+        return isPlain
+            ? word
+            : "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+    }
+
+    private static func hosts(
+        _ invocation: Invocation,
+        backend: BackendKind
+    ) throws(Failure) -> RemoteHosts? {
+        guard backend == .ssh else {
+            guard
+                let option = ["--hosts", "--remote-huddle", "--ssh-config"].first(
+                    where: invocation.has
+                )
+            else { return nil }
+            throw .usage("\(option) needs --backend ssh", command: "lab")
+        }
+        let names: [String] =
+            invocation.value("--hosts")?.split { $0 == "," || $0.isWhitespace }.map(String.init)
+            ?? []
+        guard !names.isEmpty else {
+            throw .usage("the ssh backend needs --hosts HOST,HOST", command: "lab")
+        }
+        return RemoteHosts(
+            names: names,
+            command: quoted(invocation.value("--remote-huddle") ?? "huddle"),
+            configurationFile: invocation.value("--ssh-config")
+        )
+    }
+
+    private static func text(_ run: RunResult) -> String {
+        var checks: Grid = Grid()
+        for check in run.expectations {
+            checks.add([
+                check.passed ? Style.green("passed") : Style.red("FAILED"),
+                check.expectation.printable, check.observed,
+            ])
+        }
+        var figures: Grid = Grid()
+        for key in run.metrics.keys.sorted()
+        where key.hasSuffix(".p50") || key == "bulk.goodput" || key == "fast.loss" {
+            let name: String = key.replacing(".p50", with: "")
+            let percentiles: [String] = ["p50", "p95", "p99", "max"].map {
+                "\($0) \(Metric.text(run.metrics["\(name).\($0)"], of: key))"
+            }
+            figures.add(
+                [name] + (name == key ? [Metric.text(run.metrics[key], of: key)] : percentiles)
+            )
+        }
+        let links: [String] = run.links.map {
+            "\($0.links), \($0.conditions): realized loss \(decimals($0.realizedLossPercent, 2)) %, "
+                + "delay \(decimals($0.realizedDelayMilliseconds, 1)) ms"
+        }
+        let heading: String = run.label.isEmpty ? "" : Style.bold(run.label.printable)
+        return ([heading, checks.text, figures.text] + (links + run.problems).map(\.printable))
+            .filter { !$0.isEmpty }
+            .joined(separator: "\n")
+    }
+}
+
+/// Shows progress on standard error: in place on a terminal, and otherwise as a line every 10 s.
+private final class ProgressLine: Sendable {
+    private let runs: Int
+    private let seconds: Double
+    private let isTerminal: Bool = isatty(2) == 1
+    private let last: Mutex<Instant> = Mutex(SystemClock.now())
+
+    init(runs: Int, seconds: Double) { (self.runs, self.seconds) = (runs, seconds) }
+
+    @Sendable
+    func show(run: Int, time: Double) {
+        last.withLock { last in
+            guard SystemClock.now() - last >= .milliseconds(isTerminal ? 200 : 10_000) else {
+                return
+            }
+            last = SystemClock.now()
+            let line: String =
+                "run \(run + 1) of \(runs): \(Int(time)) of \(significant(seconds)) s"
+            writeAll((isTerminal ? "\r\(line)\u{1b}[K" : line + "\n").utf8, to: 2)
+        }
+    }
+
+    func clear() {
+        if isTerminal { writeAll("\r\u{1b}[K".utf8, to: 2) }
+    }
+}

@@ -1,0 +1,47 @@
+import Huddle
+import HuddleConsole
+import HuddleLab
+
+/// `huddle lab`: selects the subcommand, and rejects the arguments of the others.
+enum LabCommand {
+    private static let running: [String] = [
+        "--out", "--seed", "--backend", "--hosts", "--remote-huddle", "--ssh-config",
+    ]
+    private static let forms: [String: (operands: String, options: [String])] = [
+        "sweep": ("", running + ["--loss", "--rtt", "--rate", "--duration"]),
+        "new": ("FILE", []),
+        "check": ("FILE", []),
+        "run": ("FILE", running),
+        "diff": ("DIR DIR", ["--fail-over"]),
+        "relay": ("", ["--listen", "--to", "--fault", "--direction", "--seed"]),
+        "agent": ("", ["--remote"]),
+    ]
+
+    @MainActor
+    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        let verb: String = invocation.operands[0]
+        let (operands, options): (String, [String]) = forms[verb] ?? ("", [])
+        if let foreign = invocation.values.keys.sorted().first(where: {
+            $0 != "--json" && !options.contains($0)
+        }) {
+            throw .usage("'huddle lab \(verb)' does not take \(foreign)", command: "lab")
+        }
+        let count: Int = invocation.operands.count - 1
+        guard count == operands.split(separator: " ").count || verb == "new" && count == 0 else {
+            throw .usage(
+                "'huddle lab \(verb)' takes \(operands.isEmpty ? "only options" : operands)",
+                command: "lab"
+            )
+        }
+        switch verb {
+        case "sweep": return try await SweepCommand.run(invocation)
+        case "new": try ExperimentFile.create(invocation.operands.dropFirst().first)
+        case "check": try ExperimentFile.check(invocation)
+        case "run": return try await ExperimentCommand.run(invocation)
+        case "diff": return try DiffCommand.run(invocation)
+        case "relay": return try await RelayCommand.run(invocation)
+        default: try await AgentProcess.run(isRemote: invocation.has("--remote"))
+        }
+        return ExitCode.success
+    }
+}

@@ -1,0 +1,213 @@
+import Huddle
+import MeshFaults
+
+/// Where the nodes of an experiment run.
+package enum BackendKind: String, CaseIterable, Codable, Sendable { case simulated, processes, ssh }
+
+/// A checked experiment file; times are in seconds.
+package struct Experiment: Sendable {
+    /// One cell of the matrix.
+    struct Cell: Sendable {
+        var parameters: [Parameter] = []
+        var links: [NodePair: LinkConditions] = [:]
+        /// The conditions in the words of the file.
+        var texts: [NodePair: String] = [:]
+    }
+
+    private enum Consistency: String, CaseIterable { case available, majority }
+
+    package static let byteLimit: Int = 1 << 20
+    private static let runLimit: Int = 100
+    private static let messageLimit: Double = 2e6
+
+    package let name: String
+    package var seed: UInt64
+    package var backend: BackendKind
+    package let duration: Double
+    package private(set) var warnings: [FileError] = []
+    let warmup: Double
+    let repeats: Int
+    let nodes: NodeNames
+    private(set) var requiresMajority: Bool = false
+    private(set) var workloads: [Workload] = []
+    private(set) var timeline: Timeline
+    private(set) var expectations: [Expectation] = []
+    private(set) var cells: [Cell] = []
+
+    package var nodeCount: Int { nodes.all.count }
+    package var runCount: Int { cells.count * repeats }
+
+    package init(parsing text: String) throws(FileError) {
+        let root: JSON5 = try JSON5.parse(text)
+        let fields: Fields = try Fields(
+            root,
+            keys: [
+                "lab", "name", "seed", "backend", "duration", "warmup", "repeat", "nodes", "room",
+                "links", "workload", "timeline", "expect", "matrix",
+            ]
+        )
+        if let version = fields["lab"], try version.text() != "1" {
+            throw version.error("this version of Huddle reads only 'lab: 1'")
+        }
+        name = try String((fields["name"]?.text() ?? "experiment").prefix(200))
+        seed = try fields["seed"]?.integer(in: 0...UInt64.max) ?? 1
+        backend = try fields["backend"]?.choice("backend") ?? .simulated
+        duration = try fields.require("duration").seconds()
+        warmup = try fields["warmup"]?.seconds() ?? 0
+        guard warmup < duration else {
+            throw try fields.require("duration").error(
+                "the duration must exceed zero and the warm-up"
+            )
+        }
+        repeats = try fields["repeat"]?.integer(in: 1...Self.runLimit) ?? 1
+        nodes = try NodeNames(fields.require("nodes"))
+        timeline = try Timeline(fields["timeline"], nodes: nodes, duration: duration)
+        if let room = fields["room"] {
+            let consistency: Consistency? = try Fields(room, keys: ["consistency"])["consistency"]?
+                .choice("consistency")
+            requiresMajority = consistency == .majority
+        }
+        try readCells(links: fields["links"], matrix: fields["matrix"])
+        for item in try fields["workload"]?.list(limit: 32) ?? [] { try readWorkload(item) }
+        for item in try fields["expect"]?.list(limit: 100) ?? [] { try readExpectation(item) }
+    }
+
+    private mutating func readCells(links list: JSON5?, matrix: JSON5?) throws(FileError) {
+        let all: [Int] = Array(nodes.all.indices)
+        // Links with equal settings share their work.
+        var groups: [(settings: LinkSettings, pairs: [NodePair])] = [
+            (LinkSettings(), NodePair.all(from: all, to: all))
+        ]
+        for item in try list?.list(limit: 64) ?? [] {
+            let fields: Fields = try Fields(
+                item,
+                keys: ["between", "from", "to"] + LinkSettings.keys
+            )
+            let selected: Set<NodePair> = Set(try pairs(of: fields, at: item))
+            for index in groups.indices where groups[index].pairs.contains(where: selected.contains)
+            {
+                var changed: LinkSettings = groups[index].settings
+                try changed.apply(fields.members)
+                groups.append((changed, groups[index].pairs.filter(selected.contains)))
+                groups[index].pairs.removeAll(where: selected.contains)
+            }
+            groups.removeAll(where: \.pairs.isEmpty)
+        }
+        for overrides in try combinations(of: matrix) {
+            var cell: Cell = Cell()
+            for (key, value) in overrides {
+                cell.parameters.append(Parameter(key: key, value: try value.text()))
+            }
+            for var group in groups {
+                try group.settings.apply(overrides)
+                let parser: ConditionsParser? = try? group.settings.parse()
+                let text: String = group.settings.text
+                for pair in group.pairs {
+                    (cell.links[pair], cell.texts[pair]) = (parser?.conditions, text)
+                }
+                for warning in parser?.warnings ?? [] { warn(warning, at: list ?? matrix) }
+            }
+            cells.append(cell)
+        }
+    }
+
+    private func pairs(of fields: Fields, at place: JSON5) throws(FileError) -> [NodePair] {
+        let pairs: [NodePair]
+        if let between = fields["between"] {
+            try fields.reject(["from", "to"], for: "a link with 'between'")
+            let ends: [JSON5] = try between.list(limit: 2)
+            guard ends.count == 2 else {
+                throw between.error("expected two ends, as in [\"a\", \"*\"]")
+            }
+            pairs = try NodePair.all(
+                from: nodes.select(ends[0]),
+                to: nodes.select(ends[1]),
+                both: true
+            )
+        } else {
+            pairs = try NodePair.all(
+                from: nodes.select(fields["from"]),
+                to: nodes.select(fields["to"])
+            )
+        }
+        guard !pairs.isEmpty else { throw place.error("a link needs two different nodes") }
+        return pairs
+    }
+
+    private func combinations(
+        of matrix: JSON5?
+    ) throws(FileError) -> [[(key: String, value: JSON5)]] {
+        var combinations: [[(key: String, value: JSON5)]] = [[]]
+        guard let matrix else { return combinations }
+        for (key, list) in try Fields(matrix, keys: LinkSettings.keys).members {
+            let values: [JSON5] = try list.list(limit: Self.runLimit)
+            guard (1...Self.runLimit).contains(combinations.count * values.count * repeats) else {
+                throw list.error(
+                    "the matrix and 'repeat' must give from 1 to \(Self.runLimit) runs"
+                )
+            }
+            combinations = combinations.flatMap { prefix in values.map { prefix + [(key, $0)] } }
+        }
+        return combinations
+    }
+
+    private mutating func readWorkload(_ item: JSON5) throws(FileError) {
+        let fields: Fields = try Fields(item, keys: Workload.keys)
+        let workload: Workload = try Workload(fields, nodes: nodes, duration: duration)
+        guard workload.kind != .churn else { return try timeline.addChurn(workload, fields) }
+        guard messageCount(of: workload).isFinite else {
+            throw item.error("a bulk transfer needs 'bytes', or a 'rate' on its links")
+        }
+        workloads.append(workload)
+        guard workloads.map(messageCount).reduce(0, +) <= Self.messageLimit else {
+            throw item.error(
+                "the workloads exceed \(Int(Self.messageLimit)) messages; lower a rate or the duration"
+            )
+        }
+    }
+
+    /// The number of messages in all runs; each 16 kB of a large one counts.
+    private func messageCount(of workload: Workload) -> Double {
+        let streams: Int = workload.kind == .state ? workload.senders.count : workload.pairs.count
+        let weight: Int = 1 + workload.size / Workload.bulkMessageBytes
+        if let count = workload.count { return Double(count) * Double(streams * weight * runCount) }
+        let rates: [Double] = cells.flatMap { cell in
+            workload.pairs.map { cell.links[$0]?.rateBitsPerSecond.map { Double($0) } ?? .infinity }
+        }
+        return rates.reduce(0, +) / 8 / Double(Workload.bulkMessageBytes)
+            * (workload.end - workload.start) * Double(repeats)
+    }
+
+    private mutating func readExpectation(_ item: JSON5) throws(FileError) {
+        let expectation: Expectation = try Expectation(
+            item,
+            nodes: nodes,
+            timeline: timeline,
+            warmup: warmup
+        )
+        expectations.append(expectation)
+        let family: String = String(expectation.metric.name.prefix { $0 != "." })
+        if family == "rtt", !workloads.contains(where: { $0.kind == .echo }) {
+            var echo: Workload = Workload(.echo, nodeCount: nodeCount, duration: duration)
+            echo.lane = .fast
+            workloads.append(echo)
+        }
+        let measured: [String] = workloads.flatMap {
+            [$0.kind.rawValue] + ($0.kind == .state ? [] : [$0.lane.rawValue])
+        }
+        if ["state", "bulk", "reliable", "fast"].contains(family), !measured.contains(family) {
+            warn("no workload measures \(expectation.metric.name)", at: item)
+        }
+    }
+
+    private mutating func warn(_ message: String, at place: JSON5?) {
+        guard let place, !warnings.contains(where: { $0.message == message }) else { return }
+        warnings.append(place.error(message))
+    }
+}
+
+/// The value of one key of the matrix.
+package struct Parameter: Codable, Equatable, Sendable {
+    package let key: String
+    package let value: String
+}

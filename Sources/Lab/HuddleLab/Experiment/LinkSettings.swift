@@ -1,0 +1,75 @@
+import MeshFaults
+
+/// The conditions of a link by key, so that later rules and the matrix can override single ones.
+struct LinkSettings: Hashable, Sendable {
+    enum Profile: String, CaseIterable {
+        case lan, wifi, dsl, cable, edge, lossy, base
+        case fourG = "4g"
+        case threeG = "3g"
+        case lowOrbit = "sat-leo"
+        case geostationary = "sat-geo"
+
+        fileprivate var values: [String: String] {
+            switch self {
+            case .lan: ["delay": "0.2ms"]
+            case .wifi: ["delay": "3ms", "jitter": "2ms", "loss": "0.5%", "loss_burst": "3"]
+            case .dsl: ["delay": "15ms", "rate": "2Mbit/s"]
+            case .cable: ["delay": "12ms"]
+            case .fourG: ["delay": "35ms", "jitter": "10ms", "loss": "1%"]
+            case .threeG: ["delay": "75ms", "jitter": "25ms", "rate": "2Mbit/s"]
+            case .edge: ["delay": "200ms", "rate": "240kbit/s"]
+            case .lowOrbit: ["delay": "25ms", "jitter": "10ms"]
+            case .geostationary: ["delay": "300ms", "rate": "20Mbit/s"]
+            case .lossy: ["delay": "30ms", "loss": "10%"]
+            case .base: ["delay": "15ms", "rate": "10Mbit/s", "queue": "25pkt"]
+            }
+        }
+    }
+
+    static let keys: [String] = ["profile"] + LinkConditions.vocabulary.map(\.key)
+    private static let alternatives: [[String]] = [
+        ["delay", "rtt"], ["loss", "ge", "preset"], ["queue", "limit"],
+    ]
+
+    private var values: [String: String] = Profile.lan.values
+
+    /// Applies a profile first, which replaces all settings, and then the other keys.
+    mutating func apply(_ members: [(key: String, value: JSON5)]) throws(FileError) {
+        for (key, value) in members where key == "profile" {
+            values = try (value.choice("profile") as Profile).values
+        }
+        for (key, value) in members where key != "profile" && Self.keys.contains(key) {
+            for other in Self.alternatives.first(where: { $0.contains(key) }) ?? []
+            where other != key {
+                guard !members.contains(where: { $0.key == other }) else {
+                    throw value.error("'\(key)' and '\(other)' contradict each other; remove one")
+                }
+                values[other] = nil
+            }
+            let text: String = try value.text()
+            let isFlag: Bool = key == "down" || key == "keep_order"
+            guard !isFlag || ["true", "false"].contains(text.lowercased()) else {
+                throw value.error("expected true or false")
+            }
+            guard !text.isEmpty else { throw value.error("'\(key)' needs a value") }
+            values[key] = !isFlag ? text : text.lowercased() == "true" ? "" : nil
+        }
+        do {
+            _ = try parse()
+        } catch {
+            let place: JSON5? = (members.first { $0.key == error.key } ?? members.last)?.value
+            if let place { throw place.error(error.description) }
+        }
+    }
+
+    func parse() throws(FaultSyntaxError) -> ConditionsParser { try ConditionsParser(text) }
+
+    var text: String {
+        var values: [String: String] = values
+        // A burst length from a profile must not keep a matrix from setting the loss to zero.
+        if let loss = values["loss"], (try? FaultUnits.probability(loss, "")) == 0 {
+            values["loss_burst"] = nil
+        }
+        return values.map { $1.isEmpty ? $0 : "\($0) \($1)" }.sorted().joined(separator: " ")
+    }
+}

@@ -1,0 +1,81 @@
+import HuddleConsole
+
+/// A quantity that a run measures.
+package struct Metric: Sendable {
+    enum Kind: Equatable {
+        /// Samples, which a statistic summarizes; some have an obvious one.
+        case distribution(Statistic? = nil)
+        /// Samples that are summed.
+        case counter
+        /// A value that holds until its next sample.
+        case gauge
+    }
+
+    enum Unit: String {
+        case milliseconds = "ms"
+        case bitsPerSecond = "bit/s"
+        case bytes = "B"
+        case percent = "%"
+        case count = ""
+    }
+
+    static let all: [Metric] =
+        [
+            "rtt", "reliable.rtt", "fast.rtt", "reliable.latency", "fast.age", "state.latency",
+            "bulk.time", "failover.time", "rejoin.time",
+        ].map { Metric(name: $0, kind: .distribution(), unit: .milliseconds) }
+        + [
+            "reliable.sent", "reliable.delivered", "reliable.missing", "reliable.duplicates",
+            "reliable.out_of_order", "fast.sent", "fast.delivered", "state.writes", "state.acked",
+            "state.lost_writes", "state.conflicts", "state.divergent", "room.view_changes",
+        ].map { Metric(name: $0, kind: .counter, unit: .count) } + [
+            Metric(name: "fast.loss", kind: .distribution(.mean), unit: .percent),
+            Metric(name: "bulk.goodput", kind: .distribution(.mean), unit: .bitsPerSecond),
+            Metric(name: "bulk.bytes", kind: .counter, unit: .bytes),
+            Metric(name: "bulk.hash_ok", kind: .distribution(.min), unit: .count),
+            Metric(name: "room.components", kind: .gauge, unit: .count),
+            Metric(name: "room.members", kind: .gauge, unit: .count),
+        ]
+
+    let name: String
+    let kind: Kind
+    let unit: Unit
+
+    func matches(_ sample: Sample) -> Bool {
+        sample.metric == name || name == "rtt" && sample.metric.hasSuffix(".rtt")
+    }
+
+    /// Formats the value of a key such as `fast.rtt.p99`.
+    package static func text(_ value: Double?, of key: String) -> String {
+        guard let value else { return "-" }
+        let unit: Unit = all.first { "\(key).".hasPrefix("\($0.name).") }?.unit ?? .count
+        if unit == .bitsPerSecond { return "\(significant(value / 1e6)) Mbit/s" }
+        let isCount: Bool = unit == .count || key.hasSuffix(".count")
+        return significant(value) + (isCount ? "" : " \(unit.rawValue)")
+    }
+}
+
+/// A summary of samples; percentiles use the nearest rank.
+package enum Statistic: String, CaseIterable, Sendable {
+    case min, p50, p90, p95, p99, p999, max, mean, count
+
+    /// Returns `nil` if there are too few samples.
+    package func value(ofSorted samples: [Double]) -> Double? {
+        guard self != .count else { return Double(samples.count) }
+        guard samples.count >= (self == .p999 ? 1000 : 1) else { return nil }
+        let permille: [Statistic: Int] = [
+            .p50: 500, .p90: 900, .p95: 950, .p99: 990, .p999: 999, .max: 1000,
+        ]
+        if let share = permille[self] { return samples[(samples.count * share + 999) / 1000 - 1] }
+        return self == .min ? samples[0] : samples.reduce(0, +) / Double(samples.count)
+    }
+}
+
+/// One measurement; `time` is in seconds since the start of the run.
+struct Sample: Sendable {
+    let time: Double
+    let metric: String
+    let value: Double
+    var from: Int?
+    var to: Int?
+}

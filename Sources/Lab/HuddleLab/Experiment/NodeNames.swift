@@ -1,0 +1,84 @@
+import Huddle
+import HuddleConsole
+
+/// The nodes of an experiment, and the groups that select several of them.
+struct NodeNames: Sendable {
+    static let limit: Int = 32
+
+    private(set) var all: [String] = []
+    private var groups: [String: [Int]] = [:]
+
+    init(_ list: JSON5) throws(FileError) {
+        if case .word = list.content {
+            all = try (1...list.integer(in: 2...Self.limit)).map { "n\($0)" }
+        } else {
+            for item in try list.list(limit: Self.limit) { try add(item) }
+        }
+        guard all.count > 1 else { throw list.error("an experiment needs at least two nodes") }
+        groups["*"] = Array(all.indices)
+    }
+
+    /// Returns the nodes that a name, a group, `*` or a list of these selects; `nil` selects all.
+    func select(_ selector: JSON5?) throws(FileError) -> [Int] {
+        guard let selector else { return Array(all.indices) }
+        var selected: Set<Int> = []
+        for item in try selector.list(limit: Self.limit) {
+            let name: String = try item.text()
+            if !all.contains(name), let group = groups[name] {
+                selected.formUnion(group)
+            } else {
+                selected.insert(try node(name, at: item))
+            }
+        }
+        guard !selected.isEmpty else { throw selector.error("this list selects no node") }
+        return selected.sorted()
+    }
+
+    func node(_ name: String, at place: JSON5) throws(FileError) -> Int {
+        if let index = all.firstIndex(of: name) { return index }
+        throw place.unknown("node", name, among: all)
+    }
+
+    private mutating func add(_ item: JSON5) throws(FileError) {
+        var fields: Fields?
+        if case .object = item.content {
+            fields = try Fields(item, keys: ["name", "count", "groups"])
+        }
+        let place: JSON5 = try fields?.require("name") ?? item
+        let name: String = try place.text()
+        guard (1...60).contains(name.utf8.count), name == name.printable, name != "*",
+            name != "leader"
+        else {
+            throw place.error(
+                "a name has 1 to 60 bytes, no control characters, and is not '*' or 'leader'"
+            )
+        }
+        let count: Int? = try fields?["count"]?.integer(in: 1...Self.limit)
+        for member in count.map({ (1...$0).map { "\(name)\($0)" } }) ?? [name] {
+            guard !all.contains(member) else {
+                throw place.error("two nodes are named '\(member)'")
+            }
+            guard all.count < Self.limit else {
+                throw item.error("an experiment has at most \(Self.limit) nodes")
+            }
+            for group in try fields?["groups"]?.list(limit: Self.limit) ?? [] {
+                groups[try group.text(), default: []].append(all.count)
+            }
+            if count != nil { groups[name, default: []].append(all.count) }
+            all.append(member)
+        }
+    }
+}
+
+/// One direction between two nodes.
+struct NodePair: Hashable, Codable, Sendable {
+    let from: Int
+    let to: Int
+
+    static func all(from senders: [Int], to receivers: [Int], both: Bool = false) -> [NodePair] {
+        senders.flatMap { from in
+            receivers.filter { $0 != from }.map { NodePair(from: from, to: $0) }
+        }
+            + (both ? all(from: receivers, to: senders) : [])
+    }
+}

@@ -1,0 +1,191 @@
+import Foundation
+import MeshWire
+
+/// A fault with its interval, in seconds since the start of a run.
+struct Fault: Sendable {
+    enum Kind: String, CaseIterable { case partition, heal, kill, leave, restart, pause }
+
+    var id: String?
+    let kind: Kind
+    let start: Double
+    /// `nil` if the fault lasts until the end.
+    var end: Double?
+    /// The affected node; `nil` selects the leader at that time.
+    var node: Int?
+    /// The blocked directions of a partition; if there are none, it isolates `node`.
+    var cuts: [NodePair] = []
+}
+
+/// The faults of an experiment, in order of their start.
+struct Timeline: Sendable {
+    static let limit: Int = 1000
+
+    private(set) var faults: [Fault] = []
+
+    init(_ list: JSON5?, nodes: NodeNames, duration: Double) throws(FileError) {
+        var entries: [(fault: Fault, place: JSON5)] = []
+        for item in try list?.list(limit: Self.limit) ?? [] {
+            let fault: Fault = try Self.read(item, nodes: nodes)
+            guard fault.start <= duration else {
+                throw item.error("this is after the end of the run")
+            }
+            guard fault.id == nil || !entries.contains(where: { $0.fault.id == fault.id }) else {
+                throw item.error("two faults have the id '\(fault.id ?? "")'")
+            }
+            entries.append((fault, item))
+        }
+        for (fault, place) in entries.sorted(by: { $0.fault.start < $1.fault.start }) {
+            try add(fault, at: place)
+        }
+    }
+
+    /// Adds the outages of a churn workload, whose nodes take turns.
+    mutating func addChurn(_ workload: Workload, _ fields: Fields) throws(FileError) {
+        let place: JSON5 = try fields.require("every")
+        let period: Double = try place.seconds()
+        let down: Double = try fields["down"]?.seconds() ?? period / 2
+        let kind: Fault.Kind = try fields["by"]?.choice("fault") ?? .kill
+        guard kind == .kill || kind == .leave else {
+            throw place.error("'by' must be kill or leave")
+        }
+        guard period >= 0.1,
+            (workload.end - workload.start) / period + Double(faults.count) <= Double(Self.limit)
+        else {
+            throw place.error(
+                "this gives more than \(Self.limit) faults, or more than ten a second"
+            )
+        }
+        for (turn, start) in stride(
+            from: workload.start + period,
+            to: workload.end - down,
+            by: period
+        ).enumerated() {
+            let node: Int = workload.senders[turn % workload.senders.count]
+            faults.append(Fault(kind: kind, start: start, end: start + down, node: node))
+        }
+        faults.sort { $0.start < $1.start }
+    }
+
+    /// Returns the time of `start`, `ID.start` or `ID.end`.
+    func time(of event: String, at place: JSON5) throws(FileError) -> Double {
+        var times: [String: Double] = ["start": 0]
+        for fault in faults {
+            guard let id = fault.id else { continue }
+            (times["\(id).start"], times["\(id).end"]) = (fault.start, fault.end)
+        }
+        if let time = times[event] { return time }
+        throw place.unknown("event", event, among: times.keys.sorted())
+    }
+
+    /// Appends a fault; `heal` and `restart` end earlier ones.
+    private mutating func add(_ fault: Fault, at place: JSON5) throws(FileError) {
+        let ended: [Int] = faults.indices.filter {
+            let other: Fault = faults[$0]
+            guard other.end ?? .infinity > fault.start else { return false }
+            if fault.kind == .heal { return other.kind == .partition }
+            return fault.kind == .restart && [.kill, .leave].contains(other.kind)
+                && other.node == fault.node
+        }
+        for index in ended { faults[index].end = fault.start }
+        guard fault.kind != .heal || !ended.isEmpty else {
+            throw place.error("there is no partition to heal at this time")
+        }
+        if fault.kind == .restart, ended.isEmpty {
+            faults.append(
+                Fault(kind: .kill, start: fault.start, end: fault.start, node: fault.node)
+            )
+        }
+        faults.append(fault)
+    }
+
+    private static func read(_ item: JSON5, nodes: NodeNames) throws(FileError) -> Fault {
+        let fields: Fields = try Fields(
+            item,
+            keys: ["at", "fault", "id", "node", "for", "restart", "shape", "groups"]
+        )
+        var fault: Fault = try Fault(
+            id: fields["id"]?.text(),
+            kind: fields.require("fault").choice("fault"),
+            start: fields.require("at").seconds()
+        )
+        let foreign: [String] =
+            switch fault.kind {
+            case .partition: ["node", "restart"]
+            case .heal: ["node", "for", "restart", "shape", "groups"]
+            case .kill, .leave: ["for", "shape", "groups"]
+            case .restart: ["for", "restart", "shape", "groups"]
+            case .pause: ["restart", "shape", "groups"]
+            }
+        try fields.reject(foreign, for: "'\(fault.kind)'")
+        if fault.kind == .pause { _ = try fields.require("for") }
+        let length: Double? = try (fields["for"] ?? fields["restart"])?.seconds()
+        fault.end =
+            [.heal, .restart].contains(fault.kind) ? fault.start : length.map { fault.start + $0 }
+        if fault.kind == .partition {
+            try readShape(fields, into: &fault, nodes: nodes)
+        } else if fault.kind != .heal {
+            let place: JSON5 = try fields.require("node")
+            if try place.text() != "leader" { fault.node = try nodes.node(place.text(), at: place) }
+        }
+        return fault
+    }
+
+    private static func readShape(
+        _ fields: Fields,
+        into fault: inout Fault,
+        nodes: NodeNames
+    ) throws(FileError) {
+        let all: [Int] = Array(nodes.all.indices)
+        func halves(_ list: [Int]) -> [NodePair] {
+            let middle: Int = (list.count + 1) / 2
+            return NodePair.all(
+                from: Array(list[..<middle]),
+                to: Array(list[middle...]),
+                both: true
+            )
+        }
+        let place: JSON5 =
+            if let groups = fields["groups"] { groups } else { try fields.require("shape") }
+        if fields["groups"] != nil {
+            try fields.reject(["shape"], for: "a partition with 'groups'")
+            for item in try place.list(limit: NodeNames.limit) {
+                let group: [Int] = try nodes.select(item)
+                fault.cuts += NodePair.all(
+                    from: group,
+                    to: all.filter { !group.contains($0) },
+                    both: true
+                )
+            }
+        } else {
+            let text: String = try place.text()
+            let shape: String = text.prefix { $0 != ":" }.lowercased()
+            let names: [String] = text.drop { $0 != ":" }.dropFirst().components(separatedBy: "->")
+                .map { $0.trimmingCharacters(in: .whitespaces) }
+            switch (shape, names.count) {
+            case ("halves", 1): fault.cuts = halves(all)
+            case ("ring", 1):
+                fault.cuts = NodePair.all(from: all, to: all).filter {
+                    ![1, all.count - 1].contains(abs($0.from - $0.to))
+                }
+            case ("isolate", 1):
+                if names[0] != "leader" { fault.node = try nodes.node(names[0], at: place) }
+                return
+            case ("bridge", 1):
+                let bridge: Int = try nodes.node(names[0], at: place)
+                fault.cuts = halves(all.filter { $0 != bridge })
+            case ("oneway", 2):
+                fault.cuts = try NodePair.all(
+                    from: [nodes.node(names[0], at: place)],
+                    to: [nodes.node(names[1], at: place)]
+                )
+            default:
+                throw place.unknown(
+                    "shape",
+                    text,
+                    among: ["halves", "ring", "isolate:NODE", "bridge:NODE", "oneway:A->B"]
+                )
+            }
+        }
+        guard !fault.cuts.isEmpty else { throw place.error("this partition separates no nodes") }
+    }
+}

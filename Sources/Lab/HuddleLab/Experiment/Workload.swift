@@ -1,0 +1,97 @@
+import MeshFaults
+import MeshWire
+
+/// Traffic that some nodes generate during a run; times are in seconds since its start.
+struct Workload: Codable, Sendable {
+    enum Kind: String, CaseIterable, Codable { case echo, stream, bulk, state, churn }
+    enum Lane: String, CaseIterable, Codable { case reliable, fast }
+
+    static let keys: [String] =
+        ["kind", "from", "at", "for"]
+        + specificKeys.flatMap(\.value)
+        .reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
+    static let bulkMessageBytes: Int = 16_000
+    private static let specificKeys: KeyValuePairs<Kind, [String]> = [
+        .echo: ["to", "rate", "size", "lane"], .stream: ["to", "rate", "size", "lane"],
+        .bulk: ["to", "bytes"], .state: ["rate", "size", "keys"], .churn: ["every", "down", "by"],
+    ]
+
+    let kind: Kind
+    var senders: [Int] = [0]
+    var receivers: [Int]
+    var start: Double = 0
+    var end: Double
+    var lane: Lane = .reliable
+    /// Messages or writes per second.
+    var rate: Double = 10
+    var size: Int = 64
+    /// The size of a bulk transfer; without it, the transfer lasts until `end`.
+    var bytes: Int?
+    var keyCount: Int = 4
+
+    init(_ kind: Kind, nodeCount: Int, duration: Double) {
+        (self.kind, receivers, end) = (kind, Array(0..<nodeCount), duration)
+    }
+
+    init(_ fields: Fields, nodes: NodeNames, duration: Double) throws(FileError) {
+        try self.init(
+            fields.require("kind").choice("workload"),
+            nodeCount: nodes.all.count,
+            duration: duration
+        )
+        let own: [String] = Self.specificKeys.first { $0.key == kind }?.value ?? []
+        try fields.reject(
+            Self.keys.dropFirst(4).filter { !own.contains($0) },
+            for: "a \(kind) workload"
+        )
+        if kind == .state || kind == .churn { senders = receivers }
+        if let from = fields["from"] { senders = try nodes.select(from) }
+        if let to = fields["to"] {
+            receivers = try nodes.select(to)
+            guard !pairs.isEmpty else { throw to.error("'to' selects no node but the sender") }
+        }
+        if let at = fields["at"] {
+            start = try at.seconds()
+            guard start < duration else { throw at.error("this is not before the end of the run") }
+        }
+        if let length = try fields["for"]?.seconds() { end = min(start + length, duration) }
+        lane = try fields["lane"]?.choice("lane") ?? (kind == .stream ? .fast : .reliable)
+        keyCount = try fields["keys"]?.integer(in: 1...8) ?? keyCount
+        try readAmounts(fields)
+    }
+
+    var pairs: [NodePair] { NodePair.all(from: senders, to: receivers) }
+
+    /// The number of messages or writes of one sender, unless the link decides it.
+    var count: Int? {
+        guard kind == .bulk else { return Int(((end - start) * rate).rounded(.up)) }
+        return bytes.map { ($0 + Self.bulkMessageBytes - 1) / Self.bulkMessageBytes }
+    }
+
+    func dueTime(of number: Int) -> Double { kind == .bulk ? start : start + Double(number) / rate }
+
+    func size(of number: Int) -> Int {
+        guard kind == .bulk else { return size }
+        return min((bytes ?? .max) - number * Self.bulkMessageBytes, Self.bulkMessageBytes)
+    }
+
+    private mutating func readAmounts(_ fields: Fields) throws(FileError) {
+        if let value = fields["rate"] {
+            let text: String = try value.text().lowercased().filter { !$0.isWhitespace }
+            guard text.hasSuffix("/s") || text.hasSuffix("hz"),
+                let number = Double(text.dropLast(2)),
+                (0.001...10_000).contains(number)
+            else { throw value.error("expected a rate from 0.001/s to 10000/s, such as \"50/s\"") }
+            rate = number
+        }
+        if let value = fields["size"] {
+            size = try value.quantity(nil, FaultUnits.size)
+            let limit: Int = kind == .state || lane == .fast ? 16_000 : 1_000_000
+            guard (8...limit).contains(size) else { throw value.error("expected 8B to \(limit)B") }
+        }
+        if let value = fields["bytes"] {
+            bytes = try value.quantity(nil, FaultUnits.size)
+            guard bytes ?? 0 >= 1000 else { throw value.error("expected at least 1kB") }
+        }
+    }
+}

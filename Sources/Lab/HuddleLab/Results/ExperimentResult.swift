@@ -1,0 +1,137 @@
+import Huddle
+package import HuddleConsole
+import HuddleTesting
+import MeshFaults
+
+/// The judgment of a run; `invalid` means that the requested faults did not happen.
+package enum Verdict: String, Codable, Sendable { case passed, failed, invalid }
+
+/// The figures and the verdict of one run.
+package struct RunResult: Codable, Sendable {
+    /// The cell of the matrix, and the seed if the experiment is repeated.
+    package let parameters: [Parameter]
+    package let seed: UInt64
+    package let verdict: Verdict
+    package let problems: [String]
+    package let expectations: [Check]
+    /// Keyed as in expectations; times are in milliseconds and rates in bits per second.
+    package let metrics: [String: Double]
+    package let links: [LinkResult]
+    package let blockedPackets: UInt64
+
+    package var label: String { parameters.map { "\($0.key) \($0.value)" }.joined(separator: ", ") }
+}
+
+/// A run with everything that its plots need.
+struct Run: Sendable {
+    let result: RunResult
+    let samples: [Sample]
+    let history: RoomHistory
+
+    init(_ records: [Record], of experiment: Experiment, cell: Experiment.Cell, seed: UInt64) {
+        history = RoomHistory(records, of: experiment)
+        let samples: [Sample] =
+            (history.samples + MessageSamples(records, of: experiment, history: history).samples)
+            .sorted { $0.time < $1.time }
+        self.samples = samples
+        let (links, blocked) = LinkResult.all(records, cell: cell, names: experiment.nodes.all)
+        var problems: [String] = links.compactMap(\.problem)
+        let hasPartition: Bool = experiment.timeline.faults.contains {
+            $0.kind == .partition && $0.end ?? .infinity >= $0.start + 1
+        }
+        if hasPartition, blocked == 0 { problems.append("the partitions blocked no packet") }
+        let checks: [Check] = experiment.expectations.map { $0.check(samples) }
+        result = RunResult(
+            parameters: cell.parameters
+                + (experiment.repeats > 1 ? [Parameter(key: "seed", value: "\(seed)")] : []),
+            seed: seed,
+            verdict: !problems.isEmpty ? .invalid : checks.allSatisfy(\.passed) ? .passed : .failed,
+            problems: problems,
+            expectations: checks,
+            metrics: Self.summarize(samples, from: experiment.warmup),
+            links: links,
+            blockedPackets: blocked
+        )
+    }
+
+    private static func summarize(_ samples: [Sample], from warmup: Double) -> [String: Double] {
+        let groups: [String: [Sample]] = Dictionary(grouping: samples, by: \.metric)
+        var figures: [String: Double] = [:]
+        for metric in Metric.all {
+            let values: [Double] = groups[metric.name, default: []].filter { $0.time >= warmup }
+                .map(\.value).sorted()
+            switch metric.kind {
+            case .gauge: figures[metric.name] = groups[metric.name]?.last?.value
+            case .counter:
+                let family: String = String(metric.name.prefix { $0 != "." })
+                if groups.keys.contains(where: { $0.hasPrefix(family) }) {
+                    figures[metric.name] = values.reduce(0, +)
+                }
+            case .distribution(let usual?): figures[metric.name] = usual.value(ofSorted: values)
+            case .distribution(nil):
+                for statistic in [Statistic.p50, .p95, .p99, .max] {
+                    figures["\(metric.name).\(statistic)"] = statistic.value(ofSorted: values)
+                }
+            }
+        }
+        return figures.mapValues { ($0 * 1000).rounded() / 1000 }
+    }
+}
+
+/// The contents of `result.json`.
+package struct ExperimentSummary: Codable, Sendable {
+    package var schema: Int = 1
+    package let name: String
+    package let backend: BackendKind
+    package let seed: UInt64
+    package let verdict: Verdict
+    package let replay: String
+    package let runs: [RunResult]
+}
+
+/// All runs of an experiment.
+package struct ExperimentResult: Sendable {
+    package let summary: ExperimentSummary
+    let experiment: Experiment
+    let runs: [Run]
+
+    /// Performs the runs one after another; `progress` receives a run's number and its time in seconds.
+    package init(
+        running experiment: Experiment,
+        hosts: RemoteHosts?,
+        replay: String,
+        progress: @escaping @Sendable (Int, Double) -> Void
+    ) async throws(Failure) {
+        var runs: [Run] = []
+        for number in 0..<experiment.runCount {
+            let cell: Experiment.Cell = experiment.cells[number / experiment.repeats]
+            let seed: UInt64 = experiment.seed &+ UInt64(number % experiment.repeats)
+            let perform: @Sendable (any Backend) async -> Result<[Record], Failure> = { backend in
+                var runner: Runner = Runner(experiment, cell: cell, seed: seed, backend: backend) {
+                    progress(number, $0)
+                }
+                return await runner.run()
+            }
+            let outcome: Result<[Record], Failure>
+            if experiment.backend == .simulated {
+                let simulation: Simulation = Simulation(seed: seed, isOrdered: true)
+                outcome = await simulation.drive {
+                    await perform(SimulatedBackend(simulation: simulation))
+                }
+            } else {
+                outcome = await perform(ProcessBackend(hosts: hosts))
+            }
+            runs.append(Run(try outcome.get(), of: experiment, cell: cell, seed: seed))
+        }
+        let verdicts: [Verdict] = runs.map(\.result.verdict)
+        (self.experiment, self.runs) = (experiment, runs)
+        summary = ExperimentSummary(
+            name: experiment.name,
+            backend: experiment.backend,
+            seed: experiment.seed,
+            verdict: [.invalid, .failed].first(where: verdicts.contains) ?? .passed,
+            replay: replay,
+            runs: runs.map(\.result)
+        )
+    }
+}

@@ -1,0 +1,153 @@
+import HuddleConsole
+
+/// The self-contained `report.html`, which needs no script and no network.
+struct Report {
+    private static let heatMaps: [String] =
+        RunPlots.latencies.map { "\($0.key).p99" } + [
+            "fast.loss", "bulk.goodput", "failover.time.max",
+        ]
+
+    private let result: ExperimentResult
+
+    init(_ result: ExperimentResult) { self.result = result }
+
+    var html: String {
+        let summary: ExperimentSummary = result.summary
+        let source: String =
+            summary.backend == .simulated
+            ? "Simulated in virtual time; a replay gives the same results."
+            : "Measured with real processes (\(summary.backend)); a replay repeats the faults, but not the timing."
+        return """
+            <!DOCTYPE html>
+            <html lang="en"><head><meta charset="utf-8"/>
+            <meta name="viewport" content="width=device-width, initial-scale=1"/>
+            <title>\(summary.name.escaped)</title><style>\(Self.style)</style></head><body>
+            <h1>\(summary.name.escaped) \(Self.badge(summary.verdict))</h1>
+            <p>\(result.experiment.nodeCount) nodes, \(significant(result.experiment.duration)) s per run. \(source)</p>
+            <pre>\(summary.replay.escaped)</pre>
+            \(result.runs.count > 1 ? comparison : "")\(result.runs.map(section).joined())</body></html>
+
+            """
+    }
+
+    private var comparison: String {
+        let distributions: [String] = RunPlots.latencies.map { metric, title in
+            // The plot has one color for each run.
+            let series: [(name: String, points: [Plot.Point])] = result.runs.prefix(Plot.colorCount)
+                .map {
+                    (
+                        $0.result.label,
+                        RunPlots(run: $0, experiment: result.experiment).distribution(of: metric)
+                    )
+                }
+            let subset: String =
+                result.runs.count > series.count ? ", first \(series.count) runs" : ""
+            return Plot(title: title + subset, yLabel: "Samples at or below (%)", series: series)
+                .html
+        }
+        return "<h2>Matrix</h2>\n<div class=\"maps\">\(Self.heatMaps.map(heatMap).joined())</div>\n"
+            + distributions.joined() + "<h2>Runs</h2>\n"
+    }
+
+    /// Shows one metric for all runs, with the last parameter as columns.
+    private func heatMap(of key: String) -> String {
+        let runs: [RunResult] = result.summary.runs
+        guard let highest = runs.compactMap({ $0.metrics[key] }).max() else { return "" }
+        let width: Int = runs.prefix { $0.parameters.dropLast() == runs[0].parameters.dropLast() }
+            .count
+        func label(_ parameters: ArraySlice<Parameter>) -> String {
+            "<th>\(parameters.map { "\($0.key) \($0.value)".escaped }.joined(separator: ", "))</th>"
+        }
+        let rows: [String] = stride(from: 0, to: runs.count, by: width).map { start in
+            let cells: [String] = runs[start...].prefix(width).map { run in
+                let shade: String = decimals(
+                    highest > 0 ? 0.55 * (run.metrics[key] ?? 0) / highest : 0,
+                    2
+                )
+                return
+                    "<td style=\"background:rgba(40,130,220,\(shade))\">\(Metric.text(run.metrics[key], of: key))"
+                    + "\(run.verdict == .passed ? "" : " ✕")</td>"
+            }
+            return "<tr>\(label(runs[start].parameters.dropLast()))\(cells.joined())</tr>"
+        }
+        let heading: String = runs.prefix(width).map { label($0.parameters.suffix(1)) }.joined()
+        return
+            "<table class=\"map\"><caption>\(key)</caption><tr><th></th>\(heading)</tr>\(rows.joined())</table>\n"
+    }
+
+    private func section(_ run: Run) -> String {
+        let outcome: RunResult = run.result
+        let body: String =
+            outcome.problems.map { "<p class=\"invalid\">\($0.escaped)</p>" }.joined()
+            + Self.table(
+                "Expectations",
+                ["Result", "Expectation", "Observed"],
+                outcome.expectations.map {
+                    [$0.passed ? "✓ passed" : "✕ failed", $0.expectation, $0.observed]
+                }
+            ) + RunPlots(run: run, experiment: result.experiment).html + Self.faults(outcome)
+            + Self.table(
+                "Metrics",
+                ["Metric", "Value"],
+                outcome.metrics.sorted { $0.key < $1.key }.map { [$0, Metric.text($1, of: $0)] }
+            )
+        guard result.runs.count > 1 else { return body }
+        return
+            "<details\(outcome.verdict == .passed ? "" : " open=\"\"")><summary>\(outcome.label.escaped) "
+            + "\(Self.badge(outcome.verdict))</summary>\(body)</details>\n"
+    }
+
+    private static func faults(_ run: RunResult) -> String {
+        let rows: [[String]] = run.links.map {
+            [
+                "\($0.links): \($0.conditions)", "\($0.packets)",
+                "\(decimals($0.requestedLossPercent, 2)) ± \(decimals($0.lossIntervalPercent, 2)) %",
+                "\(decimals($0.realizedLossPercent, 2)) %",
+                "\(decimals($0.requestedDelayMilliseconds, 1)) ms",
+                "\(decimals($0.realizedDelayMilliseconds, 1)) ms", "\($0.queueDrops)",
+            ]
+        }
+        let heading: [String] = [
+            "Links", "Packets", "Requested loss", "Realized loss", "Requested delay",
+            "Realized delay", "Queue drops",
+        ]
+        return table("Requested and realized faults", heading, rows)
+            + "<p class=\"legend\">± is the 95 % interval. Realized delay includes queueing. "
+            + "Partitions blocked \(run.blockedPackets) packets.</p>\n"
+    }
+
+    private static func table(_ title: String, _ heading: [String], _ rows: [[String]]) -> String {
+        guard !rows.isEmpty else { return "" }
+        let body: [String] = rows.map {
+            "<tr>\($0.map { "<td>\($0.escaped)</td>" }.joined())</tr>\n"
+        }
+        return
+            "<table><caption>\(title)</caption><tr>\(heading.map { "<th>\($0)</th>" }.joined())</tr>\n\(body.joined())</table>\n"
+    }
+
+    private static func badge(_ verdict: Verdict) -> String {
+        "<span class=\"\(verdict)\">\(verdict == .passed ? "✓" : "✕") \(verdict)</span>"
+    }
+
+    private static let style: String = """
+        :root{color-scheme:light dark;--ink:#1b1f24;--paper:#fff;--rule:#d8dee4;--good:#176f2c;--bad:#c0262d}
+        @media screen and (prefers-color-scheme:dark){
+        :root{--ink:#e3e8ee;--paper:#12161c;--rule:#343c46;--good:#5fd27a;--bad:#ff8580}}
+        body{font:15px/1.45 system-ui,sans-serif;color:var(--ink);background:var(--paper);max-width:860px;
+        margin:2em auto;padding:0 1em;overflow-wrap:anywhere}
+        h1 span{font-size:.7em;white-space:nowrap}.passed{color:var(--good)}.failed,.invalid{color:var(--bad)}
+        pre{padding:.6em;border:1px solid var(--rule);white-space:pre-wrap}
+        table{border-collapse:collapse;margin:1.4em 0;font-variant-numeric:tabular-nums;overflow-wrap:normal}
+        td,th{padding:.25em .7em;border-bottom:1px solid var(--rule);text-align:left}th{font-weight:500}
+        caption,figcaption{font-weight:600;text-align:left;padding-bottom:.3em}
+        .maps{display:flex;flex-wrap:wrap;gap:0 2.5em}.map{margin:.7em 0}.map td{text-align:right}
+        figure{margin:1.6em 0}svg{width:100%}text{fill:var(--ink);font-size:11.5px}
+        summary{cursor:pointer;padding:.3em 0}.legend{font-size:.85em;margin:0}
+        .legend span{display:inline-block;margin-right:1em}
+        .legend i{display:inline-block;width:1.2em;height:.5em;margin-right:.4em;background:var(--c)}
+        .grid{stroke:var(--rule)}.fault{fill:#e8590c;opacity:.16}.bar{fill:var(--c)}
+        .line{fill:none;stroke:var(--c);stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
+        .c0{--c:#1f83c9}.c1{--c:#e69f00}.c2{--c:#009e73}.c3{--c:#cc79a7}
+        .c4{--c:#d55e00}.c5{--c:#6fc3f0}.c6{--c:#8b8b8b}.c7{--c:#8f6be0}
+        """
+}

@@ -1,0 +1,133 @@
+import Foundation
+import Huddle
+package import HuddleConsole
+
+/// The folder that receives the results of an experiment.
+package struct RunDirectory: Sendable {
+    package let path: String
+
+    package init(_ path: String) { self.path = path }
+
+    /// Creates the folder, so that a bad path fails before the experiment runs.
+    package func prepare() throws(Failure) {
+        try? FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        if let reason = whyNotWritable(path) {
+            throw Failure("file", "cannot write to \(path): \(reason)", exit: ExitCode.usage)
+        }
+    }
+
+    /// Writes `result.json` last, so that it stands for a complete folder.
+    package func write(_ result: ExperimentResult) throws(Failure) {
+        try? FileManager.default.removeItem(atPath: "\(path)/result.json")
+        try write(Self.samples(result), to: "samples.csv")
+        try write(Self.events(result), to: "events.ndjson")
+        try write(Self.junit(result.summary), to: "junit.xml")
+        try write(Report(result).html, to: "report.html")
+        try write(Self.json(result.summary, isPretty: true) + "\n", to: "result.json")
+    }
+
+    package func write(_ text: String, to name: String) throws(Failure) {
+        do {
+            try Data(text.utf8).write(to: URL(filePath: "\(path)/\(name)"), options: .atomic)
+        } catch {
+            throw Failure("file", "cannot write \(path)/\(name): \(error.localizedDescription)")
+        }
+    }
+
+    package func readSummary() throws(Failure) -> ExperimentSummary {
+        guard let data = FileManager.default.contents(atPath: "\(path)/result.json"),
+            let summary = try? JSONDecoder().decode(ExperimentSummary.self, from: data)
+        else {
+            throw Failure(
+                "file",
+                "\(path) has no readable result.json",
+                hint: "pass a folder that 'huddle lab run --out' wrote",
+                exit: ExitCode.usage
+            )
+        }
+        return summary
+    }
+
+    package static func json(_ value: some Encodable, isPretty: Bool = false) -> String {
+        let encoder: JSONEncoder = JSONEncoder()
+        encoder.outputFormatting = [
+            .sortedKeys, .withoutEscapingSlashes, isPretty ? .prettyPrinted : [],
+        ]
+        return String(decoding: (try? encoder.encode(value)) ?? Data(), as: UTF8.self)
+    }
+
+    private static func samples(_ result: ExperimentResult) -> String {
+        let names: [String] = result.experiment.nodes.all.map(cell)
+        var text: String = "t_s,run,seed,from,to,metric,value\r\n"
+        for run in result.runs {
+            let prefix: String = "\(cell(run.result.label)),\(run.result.seed)"
+            for sample in run.samples {
+                let ends: String =
+                    "\(sample.from.map { names[$0] } ?? ""),\(sample.to.map { names[$0] } ?? "")"
+                text +=
+                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(sample.metric),\(decimals(sample.value, 3))\r\n"
+            }
+        }
+        return text
+    }
+
+    /// Quotes text for CSV, and keeps a spreadsheet from evaluating it as a formula.
+    private static func cell(_ text: String) -> String {
+        let isFormula: Bool = text.unicodeScalars.first.map("=+-@".unicodeScalars.contains) ?? false
+        let safe: String = (isFormula ? "'" : "") + text.printable
+        guard safe.unicodeScalars.contains(where: ",;\"".unicodeScalars.contains) else {
+            return safe
+        }
+        return "\"" + safe.unicodeScalars.map { $0 == "\"" ? "\"\"" : String($0) }.joined() + "\""
+    }
+
+    private static func events(_ result: ExperimentResult) -> String {
+        let lines: [String] = result.runs.flatMap { run in
+            run.history.events.map { event in
+                let line: JSON = [
+                    "t_ns": JSON(encoding: Int64(event.time * 1e9)),
+                    "run": .string(run.result.label),
+                    "event": .string(event.kind),
+                    "node": .string(result.experiment.nodes.all[event.node]),
+                    "detail": .string(event.detail),
+                ]
+                return line.description + "\n"
+            }
+        }
+        return lines.joined()
+    }
+
+    private static func junit(_ summary: ExperimentSummary) -> String {
+        let suites: [String] = summary.runs.map { run in
+            let name: String = [summary.name, run.label].filter { !$0.isEmpty }.joined(
+                separator: ": "
+            ).escaped
+            func testCase(_ title: String, _ element: String, _ message: String?) -> String {
+                let body: String = message.map { "<\(element) message=\"\($0.escaped)\"/>" } ?? ""
+                return
+                    "    <testcase classname=\"\(name)\" name=\"\(title.escaped)\">\(body)</testcase>\n"
+            }
+            let cases: [String] =
+                [testCase("the requested faults happen", "error", run.problems.first)]
+                + run.expectations.map {
+                    testCase($0.expectation, "failure", $0.passed ? nil : $0.observed)
+                }
+            let failures: Int = run.expectations.count { !$0.passed }
+            return
+                "  <testsuite name=\"\(name)\" tests=\"\(cases.count)\" failures=\"\(failures)\" "
+                + "errors=\"\(min(run.problems.count, 1))\">\n\(cases.joined())  </testsuite>\n"
+        }
+        return
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n\(suites.joined())</testsuites>\n"
+    }
+}
+
+extension String {
+    /// The text as it must be written in HTML and XML.
+    var escaped: String {
+        let entities: [Unicode.Scalar: String] = [
+            "&": "&amp;", "<": "&lt;", ">": "&gt;", "\"": "&quot;", "\u{fffe}": "", "\u{ffff}": "",
+        ]
+        return printable.unicodeScalars.map { entities[$0] ?? String($0) }.joined()
+    }
+}

@@ -1,0 +1,230 @@
+import Foundation
+import Huddle
+import MeshEngine
+import MeshFaults
+import MeshNet
+import MeshWire
+
+/// Drives one node of an experiment, on that node's thread; every backend runs this same code.
+actor Agent {
+    private let plan: AgentPlan
+    private let node: Node
+    private nonisolated let loop: EventLoop
+    private let output: @Sendable (Record) -> Void
+    private var clock: RunClock
+    private var addresses: [FaultPeer] = []
+    private var identities: [NodeID] = []
+    private var session: Session?
+    private var traffic: Traffic?
+    private var tasks: [Task<Void, Never>] = []
+    /// The packets dropped by partitions that have ended.
+    private var blocked: UInt64 = 0
+
+    nonisolated var unownedExecutor: UnownedSerialExecutor {
+        unsafe loop.asUnownedSerialExecutor()
+    }
+
+    init(
+        _ plan: AgentPlan,
+        node: Node,
+        address: SocketAddress,
+        output: @escaping @Sendable (Record) -> Void
+    ) {
+        (self.plan, self.node, self.output) = (plan, node, output)
+        loop = node.loop
+        clock = RunClock(loop: node.loop)
+        let contact: AgentContact = AgentContact(
+            address: address.description,
+            identity: node.id.bytes
+        )
+        output(Record(node: plan.index, time: -1, event: .ready(contact)))
+    }
+
+    /// The configuration of a node that has no files and meets only the nodes of its run.
+    static func configuration(for plan: AgentPlan) -> NodeConfiguration {
+        var places: Places = Places(below: "")
+        places.cache = ""
+        var configuration: NodeConfiguration = NodeConfiguration(name: plan.name, places: places)
+        (configuration.isEphemeral, configuration.isDiscovering) = (true, false)
+        (configuration.identitySeed, configuration.port) = (plan.identitySeed, plan.port)
+        configuration.faultSeed = plan.faultSeed &+ UInt64(plan.incarnation)
+        // The run must begin with one room, however long the first handshake takes.
+        if plan.incarnation == 0 { configuration.adapt = { $0.resumeWindow = .seconds(60) } }
+        return configuration
+    }
+
+    func handle(_ command: AgentCommand) async {
+        switch command {
+        case .readClock: emit(.clock(nanoseconds: loop.now.nanoseconds))
+        case .connect(let contacts, let ticket): await connect(contacts, ticket: ticket)
+        case .start(let origin):
+            clock.origin = Instant(nanoseconds: origin)
+            tasks.append(Task { await reportLinksEachSecond() })
+            await startTraffic()
+        case .block(let senders): await block(senders.map { addresses[$0] })
+        case .pause(let seconds): blockThread(for: seconds)
+        case .leave:
+            await stop()
+            tasks.append(Task { await node.stop() })
+        case .report:
+            await reportLinks()
+            await reportState()
+        }
+    }
+
+    /// Ends the workloads and the reports.
+    func stop() async {
+        for task in tasks { task.cancel() }
+        await traffic?.stop()
+    }
+
+    private func emit(_ event: Record.Event) {
+        guard !Task.isCancelled else { return }
+        output(Record(node: plan.index, time: clock.now, event: event))
+    }
+
+    private func blockThread(for seconds: Double) { Thread.sleep(forTimeInterval: seconds) }
+
+    private func connect(_ contacts: [AgentContact], ticket: [UInt8]?) async {
+        let sockets: [SocketAddress] = contacts.compactMap { SocketAddress($0.address) }
+        addresses = sockets.map(FaultPeer.address)
+        identities = contacts.compactMap { NodeID($0.identity) }
+        for (index, text) in plan.conditions.enumerated() where index != plan.index {
+            let conditions: LinkConditions =
+                (try? LinkConditions(parsing: text)) ?? LinkConditions()
+            let rule: FaultRule = FaultRule(
+                conditions,
+                peer: addresses[index],
+                direction: .incoming
+            )
+            await node.withFaults { $0.add(rule) }
+        }
+        let updates: MailboxSequence<RoomUpdate> = await node.updates()
+        tasks.append(Task { await report(updates) })
+        let others: [SocketAddress] = sockets.filter { $0 != sockets[plan.index] }
+        tasks.append(Task { await enterRoom(ticket: ticket, addresses: others) })
+    }
+
+    private func enterRoom(ticket: [UInt8]?, addresses: [SocketAddress]) async {
+        let policy: PartitionPolicy = plan.requiresMajority ? .majority : .available
+        do {
+            if let ticket {
+                session = try await node.resumeRoom(
+                    ticket: ticket,
+                    addresses: addresses,
+                    policy: policy
+                ).shared
+            } else {
+                session = try await node.createRoom(named: "lab", policy: policy).shared
+                await emit(.created(ticket: node.roomTicket))
+            }
+        } catch {
+            return emit(.failed("cannot enter the room: \(error)"))
+        }
+        await startTraffic()
+        let wanted: Int = plan.incarnation == 0 ? identities.count : 2
+        while !Task.isCancelled {
+            let present: Int = await session?.participants.count(where: \.isPresent) ?? 0
+            if present >= wanted, await session?.localParticipant != nil { return emit(.joined) }
+            await loop.sleep(for: .milliseconds(10))
+        }
+    }
+
+    private func startTraffic() async {
+        guard let session, clock.origin != nil, traffic == nil, !Task.isCancelled else { return }
+        traffic = Traffic(
+            plan,
+            session: session,
+            identities: identities,
+            clock: clock,
+            output: output
+        )
+        await traffic?.start()
+    }
+
+    private func block(_ senders: [FaultPeer]) async {
+        blocked += await node.withFaults { rules in
+            let dropped: UInt64 = rules.entries.filter(\.rule.isCut).reduce(0) {
+                $0 + $1.counters.cut
+            }
+            rules.remove(where: \.rule.isCut)
+            for sender in senders { rules.add(FaultRule(nil, peer: sender, direction: .incoming)) }
+            return dropped
+        }
+    }
+
+    private func report(_ updates: MailboxSequence<RoomUpdate>) async {
+        for await case .view(let view) in updates {
+            let leader: Int? = identities.firstIndex { $0 == view.leader }
+            emit(
+                .view(
+                    epoch: "\(view.epoch)",
+                    leader: leader,
+                    members: view.members.count,
+                    isUsable: view.isUsable
+                )
+            )
+        }
+    }
+
+    /// Reports regularly, because a killed node makes no final report.
+    private func reportLinksEachSecond() async {
+        while !Task.isCancelled, clock.now < plan.duration {
+            await clock.sleep(until: clock.now + 1)
+            await reportLinks()
+        }
+    }
+
+    private func reportLinks() async {
+        let entries: [FaultRules.Entry] = await node.withFaults(\.entries)
+        let totals: [LinkTotals] = addresses.map { address in
+            let counters: LinkCounters? = entries.first {
+                $0.rule.peer == address && !$0.rule.isCut
+            }?.counters
+            guard let counters else { return LinkTotals() }
+            return LinkTotals(
+                packets: counters.submitted,
+                lost: counters.lost,
+                overflowed: counters.overflowed,
+                delivered: counters.delivered,
+                delayMilliseconds: counters.delay.milliseconds
+            )
+        }
+        let dropped: UInt64 = entries.filter(\.rule.isCut).reduce(blocked) { $0 + $1.counters.cut }
+        emit(.links(totals, blocked: dropped))
+    }
+
+    private func reportState() async {
+        var numbers: [String: Int] = [:]
+        for (key, value) in await session?.values.all ?? [] {
+            numbers[key] = Traffic.number(in: value.bytes)
+        }
+        let conflicts: [String] = await node.room?.conflicts.map(\.key) ?? []
+        await emit(
+            .state(
+                numbers: numbers,
+                conflicts: conflicts,
+                digest: node.stateDigest?.description ?? ""
+            )
+        )
+    }
+}
+
+/// The time since the start of a run, on one node's event loop.
+struct RunClock: Sendable {
+    let loop: EventLoop
+    var origin: Instant?
+
+    /// In seconds; negative before the start.
+    var now: Double { origin.map { (loop.now - $0).milliseconds / 1000 } ?? -1 }
+
+    /// Waits on a timer of the loop, which is more punctual than a sleeping task.
+    func sleep(until seconds: Double) async {
+        guard let origin, seconds > now else { return }
+        let (ticks, wake) = AsyncStream<Void>.makeStream()
+        let timer: LoopTimer = loop.makeTimer { wake.finish() }
+        defer { loop.remove(timer) }
+        loop.arm(timer, at: origin + .nanoseconds(Int64((seconds * 1e9).rounded(.up))))
+        for await _ in ticks {}
+    }
+}

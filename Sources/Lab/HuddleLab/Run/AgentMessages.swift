@@ -1,0 +1,83 @@
+/// What one incarnation of a node is told at its start.
+struct AgentPlan: Codable, Sendable {
+    /// Changes whenever runners and agents of different builds cannot work together.
+    static let currentVersion: Int = 1
+
+    var version: Int = Self.currentVersion
+    let index: Int
+    let name: String
+    let identitySeed: [UInt8]
+    let faultSeed: UInt64
+    let requiresMajority: Bool
+    let duration: Double
+    let workloads: [Workload]
+    /// The conditions of the link from each node; faults are applied on receipt.
+    let conditions: [String]
+    var incarnation: Int = 0
+    /// A restarted node takes its former port, so that the others' rules still match it.
+    var port: UInt16 = 0
+}
+
+/// How the other nodes reach and recognize a node.
+struct AgentContact: Codable, Sendable {
+    let address: String
+    let identity: [UInt8]
+}
+
+/// What the runner tells an agent.
+enum AgentCommand: Codable, Sendable {
+    case readClock
+    /// Enters the room that the ticket opens, or creates it.
+    case connect([AgentContact], ticket: [UInt8]?)
+    /// Starts the workloads; `origin` is the start of the run on the agent's clock.
+    case start(origin: Int64)
+    /// Drops the packets of exactly these nodes.
+    case block([Int])
+    case pause(seconds: Double)
+    case leave
+    case report
+}
+
+/// Something that happened on a node; `time` is in seconds since the start of the run.
+struct Record: Codable, Sendable {
+    enum Event: Codable, Sendable {
+        case ready(AgentContact)
+        case clock(nanoseconds: Int64)
+        case created(ticket: [UInt8])
+        case joined
+        case view(epoch: String, leader: Int?, members: Int, isUsable: Bool)
+        case sent(workload: Int, number: Int, to: Int)
+        case received(workload: Int, number: Int, from: Int, isIntact: Bool)
+        case wrote(workload: Int, number: Int, key: String, isAcknowledged: Bool)
+        /// The totals of this incarnation for each sender, and the packets that partitions dropped.
+        case links([LinkTotals], blocked: UInt64)
+        case state(numbers: [String: Int], conflicts: [String], digest: String)
+        case failed(String)
+        // The runner records the rest.
+        case began(fault: Int)
+        case ended(fault: Int)
+    }
+
+    let node: Int
+    let time: Double
+    let event: Event
+}
+
+/// What the fault engine did to the packets of one or more links.
+struct LinkTotals: Codable, Sendable {
+    var packets: UInt64 = 0
+    var lost: UInt64 = 0
+    var overflowed: UInt64 = 0
+    var delivered: UInt64 = 0
+    var delayMilliseconds: Double = 0
+
+    static func + (left: LinkTotals, right: LinkTotals) -> LinkTotals {
+        LinkTotals(
+            packets: left.packets &+ right.packets,
+            lost: left.lost &+ right.lost,
+            overflowed: left.overflowed &+ right.overflowed,
+            delivered: left.delivered &+ right.delivered,
+            delayMilliseconds: left.delayMilliseconds + right.delayMilliseconds
+        )
+    }
+}

@@ -1,0 +1,65 @@
+import MeshWire
+import Synchronization
+
+/// Collects the records of all agents, and keeps the current facts that the runner waits for.
+final class Recorder: Sendable {
+    /// What is known about the current incarnation of a node.
+    struct Status {
+        var incarnation: Int = 0
+        /// Whether the runner has ended this incarnation.
+        var isDown: Bool = false
+        var contact: AgentContact?
+        /// The last reading of the agent's clock, and its time of arrival.
+        var clock: (remote: Int64, local: Instant)?
+        var hasJoined: Bool = false
+        var leader: Int?
+        var hasReported: Bool = false
+        var failure: String?
+    }
+
+    struct State {
+        var nodes: [Status]
+        var records: [Record] = []
+        var linkReports: [[Int]: Int] = [:]
+        var ticket: [UInt8]?
+        /// The number of messages and writes that have completed.
+        var activity: Int = 0
+    }
+
+    let state: Mutex<State>
+
+    init(nodeCount: Int) {
+        state = Mutex(State(nodes: Array(repeating: Status(), count: nodeCount)))
+    }
+
+    var nodes: [Status] { state.withLock { $0.nodes } }
+
+    func add(_ record: Record, incarnation: Int, now: Instant) {
+        state.withLock { state in
+            let node: Int = record.node
+            let isCurrent: Bool =
+                state.nodes[node].incarnation == incarnation && !state.nodes[node].isDown
+            switch record.event {
+            case .ready(let contact): state.nodes[node].contact = contact
+            case .clock(let reading): state.nodes[node].clock = (reading, now)
+            case .created(let ticket): return state.ticket = ticket
+            case .failed(let message):
+                if isCurrent { state.nodes[node].failure = state.nodes[node].failure ?? message }
+            case .joined: state.nodes[node].hasJoined = true
+            case .view(_, let leader, _, _):
+                guard isCurrent else { return }
+                state.nodes[node].leader = leader
+            case .state: state.nodes[node].hasReported = true
+            case .sent, .received, .wrote: state.activity += 1
+            case .links:
+                // Each report replaces the previous one of its incarnation.
+                if let index = state.linkReports[[node, incarnation]] {
+                    return state.records[index] = record
+                }
+                state.linkReports[[node, incarnation]] = state.records.count
+            case .began, .ended: break
+            }
+            state.records.append(record)
+        }
+    }
+}

@@ -1,0 +1,263 @@
+import Huddle
+import HuddleConsole
+import MeshFaults
+import MeshWire
+import Synchronization
+
+/// Performs one run: forms the room, follows the timeline, and collects what the nodes report.
+struct Runner {
+    private let experiment: Experiment
+    private let backend: any Backend
+    private let progress: @Sendable (Double) -> Void
+    private let recorder: Recorder
+    private let longestDelay: Duration
+    private var plans: [AgentPlan]
+    private var agents: [(any AgentHandle)?]
+    private var contacts: [AgentContact] = []
+    /// What each agent's clock is ahead of the runner's, in nanoseconds.
+    private var offsets: [Int64]
+    private var origin: Instant?
+    /// The node that each active fault affects, and the directions that partitions block.
+    private var active: [Int: (node: Int, cuts: [NodePair])] = [:]
+
+    init(
+        _ experiment: Experiment,
+        cell: Experiment.Cell,
+        seed: UInt64,
+        backend: any Backend,
+        progress: @escaping @Sendable (Double) -> Void
+    ) {
+        (self.experiment, self.backend, self.progress) = (experiment, backend, progress)
+        let all: Range<Int> = experiment.nodes.all.indices
+        recorder = Recorder(nodeCount: all.count)
+        longestDelay = cell.links.values.map { $0.delay + $0.jitter }.max() ?? .zero
+        (agents, offsets) = (all.map { _ in nil }, all.map { _ in 0 })
+        plans = all.map { node in
+            var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(node))
+            return AgentPlan(
+                index: node,
+                name: experiment.nodes.all[node],
+                identitySeed: backend.identitySeed(of: node),
+                faultSeed: random.next(),
+                requiresMajority: experiment.requiresMajority,
+                duration: experiment.duration,
+                workloads: experiment.workloads,
+                conditions: all.map { cell.texts[NodePair(from: $0, to: node)] ?? "" }
+            )
+        }
+    }
+
+    /// Returns the records in order of time; no node is left running, whatever the outcome.
+    mutating func run() async -> Result<[Record], Failure> {
+        var failure: Failure?
+        do {
+            try await formRoom()
+            try await followTimeline()
+            try await finish()
+        } catch {
+            failure = error
+        }
+        for node in agents.indices { await kill(node) }
+        let records: [Record] = recorder.state.withLock { $0.records }
+        return failure.map { .failure($0) } ?? .success(records.sorted { $0.time < $1.time })
+    }
+
+    private var elapsed: Double { origin.map { (backend.now - $0).milliseconds / 1000 } ?? 0 }
+
+    private mutating func formRoom() async throws(Failure) {
+        for node in agents.indices { try await launch(node) }
+        contacts = recorder.nodes.compactMap(\.contact)
+        await agents[0]?.send(.connect(contacts, ticket: nil))
+        try await wait(for: "the room to be created", within: .seconds(10)) { $0.ticket != nil }
+        for node in agents.indices.dropFirst() { await connect(node) }
+        try await wait(
+            for: "all nodes to join; check the links and any firewall",
+            within: .seconds(60)
+        ) {
+            $0.nodes.allSatisfy(\.hasJoined)
+        }
+        origin = backend.now + .milliseconds(200)
+        for node in agents.indices { await start(node) }
+    }
+
+    private mutating func launch(_ node: Int) async throws(Failure) {
+        let incarnation: Int = plans[node].incarnation
+        recorder.state.withLock { $0.nodes[node] = Recorder.Status(incarnation: incarnation) }
+        agents[node] = try await backend.launch(plans[node]) { [recorder, backend] in
+            recorder.add($0, incarnation: incarnation, now: backend.now)
+        }
+        try await wait(for: "\(plans[node].name) to start", within: .seconds(30)) {
+            $0.nodes[node].contact != nil
+        }
+        plans[node].port =
+            recorder.nodes[node].contact.flatMap { SocketAddress($0.address)?.port } ?? 0
+        // A monotonic clock belongs to the machine, so a restart keeps the offset.
+        if incarnation == 0 { try await measureOffset(node) }
+    }
+
+    /// Reads the agent's clock several times, and trusts the quickest exchange.
+    private mutating func measureOffset(_ node: Int) async throws(Failure) {
+        var quickest: Duration = .seconds(60)
+        for _ in 0..<8 {
+            recorder.state.withLock { $0.nodes[node].clock = nil }
+            let sent: Instant = backend.now
+            await agents[node]?.send(.readClock)
+            try await wait(for: "\(plans[node].name) to respond", within: .seconds(10)) {
+                $0.nodes[node].clock != nil
+            }
+            guard let (remote, local) = recorder.nodes[node].clock, local - sent < quickest else {
+                continue
+            }
+            quickest = local - sent
+            offsets[node] = remote &- (sent + quickest / 2).nanoseconds
+        }
+    }
+
+    private func connect(_ node: Int) async {
+        await agents[node]?.send(.connect(contacts, ticket: recorder.state.withLock { $0.ticket }))
+    }
+
+    private func start(_ node: Int) async {
+        await agents[node]?.send(.start(origin: (origin?.nanoseconds ?? 0) &+ offsets[node]))
+    }
+
+    private mutating func kill(_ node: Int) async {
+        recorder.state.withLock { $0.nodes[node].isDown = true }
+        await agents[node].take()?.kill()
+    }
+
+    private mutating func followTimeline() async throws(Failure) {
+        let faults: [Fault] = experiment.timeline.faults
+        let steps: [(time: Double, fault: Int, isEnd: Bool)] = faults.indices.flatMap { index in
+            [(faults[index].start, index, false), (faults[index].end ?? .infinity, index, true)]
+        }
+        for step in steps.sorted(by: { $0.time < $1.time })
+        where step.time <= experiment.duration
+            && ![.heal, .restart].contains(faults[step.fault].kind)
+        {
+            try await sleep(until: step.time)
+            if step.isEnd { try await end(step.fault) } else { await begin(step.fault) }
+        }
+        try await sleep(until: experiment.duration)
+    }
+
+    private mutating func begin(_ index: Int) async {
+        let fault: Fault = experiment.timeline.faults[index]
+        let nodes: [Recorder.Status] = recorder.nodes
+        let leaders: [Int] = nodes.filter { !$0.isDown }.compactMap(\.leader).filter {
+            !nodes[$0].isDown
+        }
+        let leader: Int? = leaders.max { one, other in
+            leaders.count { $0 == one } < leaders.count { $0 == other }
+        }
+        let node: Int = fault.node ?? leader ?? nodes.firstIndex { !$0.isDown } ?? 0
+        guard fault.kind == .partition || !nodes[node].isDown else { return }
+        let isolation: [NodePair] = NodePair.all(
+            from: [node],
+            to: Array(agents.indices),
+            both: true
+        )
+        active[index] = (
+            node, fault.kind != .partition ? [] : fault.cuts.isEmpty ? isolation : fault.cuts
+        )
+        record(.began(fault: index), node: node)
+        switch fault.kind {
+        case .partition: await updateCuts()
+        case .kill: await kill(node)
+        case .leave:
+            recorder.state.withLock { $0.nodes[node].isDown = true }
+            await agents[node]?.send(.leave)
+        case .pause:
+            await agents[node]?.send(
+                .pause(seconds: min(fault.end ?? 0, experiment.duration) - fault.start)
+            )
+        case .heal, .restart: break
+        }
+    }
+
+    private mutating func end(_ index: Int) async throws(Failure) {
+        guard let node = active.removeValue(forKey: index)?.node else { return }
+        record(.ended(fault: index), node: node)
+        if [.kill, .leave].contains(experiment.timeline.faults[index].kind) {
+            await kill(node)
+            plans[node].incarnation += 1
+            try await launch(node)
+            await start(node)
+            await connect(node)
+        }
+        await updateCuts()
+    }
+
+    private func updateCuts() async {
+        let cuts: [NodePair] = active.values.flatMap(\.cuts)
+        for node in agents.indices {
+            await agents[node]?.send(
+                .block(Set(cuts.filter { $0.to == node }.map(\.from)).sorted())
+            )
+        }
+    }
+
+    private func record(_ event: Record.Event, node: Int) {
+        recorder.add(
+            Record(node: node, time: elapsed, event: event),
+            incarnation: -1,
+            now: backend.now
+        )
+    }
+
+    /// Waits up to a minute for traffic in flight, and collects the final state.
+    private func finish() async throws(Failure) {
+        let quiet: Double = 1.5 + longestDelay.milliseconds * 6 / 1000
+        var activity: Int = -1
+        while activity != recorder.state.withLock({ $0.activity }),
+            elapsed < experiment.duration + 60
+        {
+            activity = recorder.state.withLock { $0.activity }
+            try await sleep(until: elapsed + quiet)
+        }
+        for (agent, status) in zip(agents, recorder.nodes) where !status.isDown {
+            await agent?.send(.report)
+        }
+        try await wait(for: "the final reports", within: .seconds(30)) {
+            $0.nodes.allSatisfy { $0.isDown || $0.hasReported }
+        }
+    }
+
+    private func sleep(until seconds: Double) async throws(Failure) {
+        while elapsed < seconds {
+            try checkHealth()
+            await backend.sleep(
+                for: .microseconds(Int64((min(seconds - elapsed, 0.1) * 1e6).rounded(.up)))
+            )
+        }
+    }
+
+    private func wait(
+        for subject: String,
+        within limit: Duration,
+        _ isDone: (Recorder.State) -> Bool
+    ) async throws(Failure) {
+        let deadline: Instant = backend.now + limit
+        while !recorder.state.withLock({ isDone($0) }) {
+            try checkHealth()
+            guard backend.now < deadline else {
+                throw Failure(
+                    "timeOut",
+                    "timed out waiting for \(subject)",
+                    exit: ExitCode.unreachable
+                )
+            }
+            await backend.sleep(for: .milliseconds(2))
+        }
+    }
+
+    private func checkHealth() throws(Failure) {
+        try Signals.check()
+        progress(min(max(elapsed, 0), experiment.duration))
+        for (plan, status) in zip(plans, recorder.nodes) {
+            if let failure = status.failure {
+                throw Failure("lab", "\(plan.name): \(failure)".printable)
+            }
+        }
+    }
+}

@@ -1,0 +1,154 @@
+import Huddle
+import MeshNet
+import MeshWire
+
+/// Generates and receives the workloads of one node.
+///
+/// A message carries its number, from which both ends derive when it was due. A stall therefore counts
+/// against every message that it delays.
+actor Traffic {
+    private let plan: AgentPlan
+    private let session: Session
+    private let identities: [NodeID]
+    private let clock: RunClock
+    private let output: @Sendable (Record) -> Void
+    private nonisolated var loop: EventLoop { clock.loop }
+    private var tasks: [Task<Void, Never>] = []
+    private var isStopped: Bool = false
+
+    nonisolated var unownedExecutor: UnownedSerialExecutor {
+        unsafe loop.asUnownedSerialExecutor()
+    }
+
+    init(
+        _ plan: AgentPlan,
+        session: Session,
+        identities: [NodeID],
+        clock: RunClock,
+        output: @escaping @Sendable (Record) -> Void
+    ) {
+        (self.plan, self.session, self.identities) = (plan, session, identities)
+        (self.clock, self.output) = (clock, output)
+    }
+
+    static func number(in payload: [UInt8]) -> Int? {
+        var reader: ByteReader = ByteReader(payload.raw)
+        return (try? reader.read(UInt32.self)).map { Int($0) }
+    }
+
+    func start() {
+        for (index, workload) in plan.workloads.enumerated() {
+            let isSender: Bool = workload.senders.contains(plan.index)
+            if workload.kind == .state {
+                if isSender { tasks.append(Task { await generate(index, to: nil) }) }
+                continue
+            }
+            tasks.append(Task { await receive(index, on: "lab.\(index)") })
+            tasks.append(Task { await receive(index, on: "lab.\(index).reply") })
+            for receiver in workload.receivers where isSender && receiver != plan.index {
+                tasks.append(Task { await generate(index, to: receiver) })
+            }
+        }
+    }
+
+    func stop() {
+        isStopped = true
+        for task in tasks { task.cancel() }
+    }
+
+    private func emit(_ event: Record.Event) {
+        if !isStopped { output(Record(node: plan.index, time: clock.now, event: event)) }
+    }
+
+    private func payload(_ number: Int, of workload: Workload) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 4)
+        writer.write(UInt32(truncatingIfNeeded: number))
+        let filler: UInt8 = UInt8(truncatingIfNeeded: number)
+        return writer.bytes
+            + [UInt8](repeating: filler, count: max(workload.size(of: number) - 4, 0))
+    }
+
+    private func generate(_ index: Int, to receiver: Int?) async {
+        let workload: Workload = plan.workloads[index]
+        let begin: Double = plan.incarnation == 0 ? 0 : clock.now
+        // A restarted node skips what was due before.
+        for number in 0..<(workload.count ?? .max)
+        where workload.dueTime(of: number) >= begin || workload.count == nil {
+            await clock.sleep(until: workload.dueTime(of: number))
+            let isOver: Bool =
+                workload.count == nil && (clock.now >= workload.end || workload.start < begin)
+            guard !isStopped, !isOver else { return }
+            guard let receiver else {
+                Task { await write(number, of: index) }
+                continue
+            }
+            if workload.count != nil { emit(.sent(workload: index, number: number, to: receiver)) }
+            let isSent: Bool = await send(
+                payload(number, of: workload),
+                on: "lab.\(index)",
+                to: receiver,
+                workload
+            )
+            if !isSent, workload.count == nil { await clock.sleep(until: clock.now + 0.1) }
+        }
+    }
+
+    /// Returns whether the message was accepted; the runner counts those that never arrive.
+    private func send(
+        _ payload: [UInt8],
+        on channel: String,
+        to node: Int,
+        _ workload: Workload
+    ) async -> Bool {
+        guard let peer = await session.participants.last(where: { $0.node == identities[node] })
+        else {
+            return false
+        }
+        let recipient: MessageRecipients = .only([peer.participantID])
+        do {
+            if workload.lane == .fast {
+                try await session.sendFast(payload, on: channel, to: recipient)
+            } else {
+                let left: Duration? =
+                    workload.count == nil
+                    ? .milliseconds(Int((workload.end - clock.now) * 1000) + 1) : nil
+                try await session.send(
+                    payload,
+                    on: channel,
+                    to: recipient,
+                    confirm: .accepted,
+                    deadline: left
+                )
+            }
+            return true
+        } catch {
+            return false
+        }
+    }
+
+    private func receive(_ index: Int, on channel: String) async {
+        let workload: Workload = plan.workloads[index]
+        let mode: DeliveryMode = workload.lane == .fast ? .unreliable : .reliable
+        for await message in await session.messages(on: channel, mode: mode) {
+            guard let sender = identities.firstIndex(of: message.sender.node),
+                let number = Self.number(in: message.payload)
+            else { continue }
+            if workload.kind == .echo, !channel.hasSuffix("reply") {
+                _ = await send(message.payload, on: channel + ".reply", to: sender, workload)
+            } else {
+                let isIntact: Bool = message.payload == payload(number, of: workload)
+                emit(.received(workload: index, number: number, from: sender, isIntact: isIntact))
+            }
+        }
+    }
+
+    private func write(_ number: Int, of index: Int) async {
+        let workload: Workload = plan.workloads[index]
+        let key: String = "lab.\(index).\(plan.index).\(number % workload.keyCount)"
+        let revision: Revision? = try? await session.values.set(
+            key,
+            to: payload(number, of: workload)
+        )
+        emit(.wrote(workload: index, number: number, key: key, isAcknowledged: revision != nil))
+    }
+}
