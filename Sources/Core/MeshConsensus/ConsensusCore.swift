@@ -351,7 +351,10 @@ extension ConsensusCore {
     mutating func heard(_ process: ProcessID, timeout: Duration?, isBulk: Bool, now time: Instant) {
         enter(time)
         if isBulk { links.update(process.tag) { $0.detector.recordBulk(now: now) } }
-        if let timeout { links.update(process.tag) { $0.timer.record(transportTimeout: timeout) } }
+        // What arrives right after a pause of this process has waited here, and not on the link.
+        if let timeout, health == 0 || now - healthAt > configuration.heartbeat {
+            links.update(process.tag) { $0.timer.record(transportTimeout: timeout) }
+        }
         noteHeard(process, isDirect: true)
     }
 
