@@ -100,6 +100,50 @@ struct ExperimentTests {
         }
     }
 
+    @Test(
+        "a run does not pass on what it did not measure",
+        arguments: [
+            (#"expect: ["reliable.missing == 0"]"#, 3),
+            (
+                #"workload: [{ kind: "echo", to: "n2" }], expect: ["reliable.missing(n1, n3) == 0"]"#,
+                3
+            ),
+            (#"expect: ["state.lost_writes == 0 during 1s..2s"]"#, 3),
+            (#"expect: ["state.lost_writes == 0", "state.acked > 0"]"#, 0),
+            (
+                #"""
+                links: [{ rate: "1Mbit/s" }], workload: [{ kind: "bulk", to: "n2", at: "2s" }],
+                timeline: [{ at: "1s", fault: "kill", node: "n2" }], expect: ["bulk.hash_ok == 1"]
+                """#, 3
+            ),
+            (
+                #"""
+                timeline: [{ at: "1s", fault: "kill", node: "n2" },
+                           { at: "2s", fault: "pause", node: "n2", for: "1s" }]
+                """#, 1
+            ),
+        ] as [(String, Int32)]
+    )
+    func unmeasured(keys: String, status: Int32) throws {
+        try withFile(#"{ duration: "4s", nodes: 3, \#(keys) }"#) { home, file in
+            let outcome = try home.run("lab", "run", file)
+            #expect(outcome.code == status, "\(outcome.output)\(outcome.errors)")
+        }
+    }
+
+    @Test("a restart does not hide the messages that an earlier partition cost")
+    func missingBeforeRestart() throws {
+        let text = """
+            { duration: "60s", nodes: 2, workload: [{ kind: "stream", lane: "reliable", rate: "1/s" }],
+              timeline: [{ at: "1s", fault: "partition", shape: "halves", for: "45s" },
+                         { at: "55s", fault: "kill", node: "n2", restart: "2s" }],
+              expect: ["reliable.missing > 0 during 0s..50s", "reliable.missing == 0 during 52s..60s"] }
+            """
+        try withFile(text) { home, file in
+            #expect(try verdicts(home.run("lab", "run", file, "--json").output) == [true, true])
+        }
+    }
+
     @Test("no node outlives a killed runner, even a paused one")
     func killedRunner() throws {
         let text =

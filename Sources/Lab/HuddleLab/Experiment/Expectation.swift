@@ -59,10 +59,13 @@ struct Expectation: Sendable {
     }
 
     func check(_ all: [Sample]) -> Check {
-        let samples: [Sample] = all.filter {
-            metric.matches($0) && zip(nodes, [$0.from, $0.to]).allSatisfy { $0 == $1 }
-        }
+        let samples: [Sample] = all.filter { metric.matches($0) && hasNodes($0) }
         guard metric.kind != .gauge else { return checkGauge(samples) }
+        if metric.kind == .counter, let basis = metric.basis,
+            !all.contains(where: { $0.metric == basis && hasNodes($0) && window.contains($0.time) })
+        {
+            return Check(text, passed: false, observed: "no samples")
+        }
         let values: [Double] = samples.filter { window.contains($0.time) }.map(\.value).sorted()
         guard let value = statistic.map({ $0.value(ofSorted: values) }) ?? values.reduce(0, +)
         else {
@@ -74,6 +77,10 @@ struct Expectation: Sendable {
         }
         let observed: String = Metric.text(value, of: "\(metric.name).\(statistic?.rawValue ?? "")")
         return Check(text, passed: comparison(value, bound), observed: observed)
+    }
+
+    private func hasNodes(_ sample: Sample) -> Bool {
+        zip(nodes, [sample.from, sample.to]).allSatisfy { $0 == $1 }
     }
 
     private func checkGauge(_ samples: [Sample]) -> Check {

@@ -192,10 +192,15 @@ package struct Experiment: Sendable {
             echo.lane = .fast
             workloads.append(echo)
         }
-        let measured: [String] = workloads.flatMap {
-            [$0.kind.rawValue] + ($0.kind == .state ? [] : [$0.lane.rawValue])
+        if family == "state", !workloads.contains(where: { $0.kind == .state }) {
+            var writes: Workload = Workload(.state, nodeCount: nodeCount, duration: duration)
+            (writes.senders, writes.rate) = (writes.receivers, 1)
+            workloads.append(writes)
         }
-        if ["state", "bulk", "reliable", "fast"].contains(family), !measured.contains(family) {
+        let measured: [String] = workloads.filter { $0.kind != .state }.flatMap {
+            [$0.kind.rawValue, $0.lane.rawValue]
+        }
+        if ["bulk", "reliable", "fast"].contains(family), !measured.contains(family) {
             warn("no workload measures \(expectation.metric.name)", at: item)
         }
     }

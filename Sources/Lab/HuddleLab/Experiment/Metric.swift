@@ -41,6 +41,14 @@ package struct Metric: Sendable {
     let kind: Kind
     let unit: Unit
 
+    /// The metric that must have samples for a counter's zero to be a measurement.
+    var basis: String? {
+        if name == "room.view_changes" { return nil }
+        if name == "state.acked" { return "state.writes" }
+        let lane: Substring = name.prefix { $0 != "." }
+        return lane == "reliable" || lane == "fast" ? "\(lane).sent" : name
+    }
+
     func matches(_ sample: Sample) -> Bool {
         sample.metric == name || name == "rtt" && sample.metric.hasSuffix(".rtt")
     }

@@ -40,6 +40,12 @@ struct Run: Sendable {
             $0.kind == .partition && $0.end ?? .infinity >= $0.start + 1
         }
         if hasPartition, blocked == 0 { problems.append("the partitions blocked no packet") }
+        for (index, fault) in experiment.timeline.faults.enumerated()
+        where ![.heal, .restart].contains(fault.kind) && history.faults[index] == nil {
+            problems.append(
+                "the \(fault.kind) at \(significant(fault.start)) s found its node down"
+            )
+        }
         let checks: [Check] = experiment.expectations.map { $0.check(samples) }
         result = RunResult(
             parameters: cell.parameters

@@ -76,26 +76,30 @@ struct MessageSamples {
             let name: String = workload.kind == .echo ? "rtt" : isReliable ? "latency" : "age"
             add("\(lane).\(name)", (time - due) * 1000, at: due, pair)
         }
-        // A node that is stopped takes its messages in flight with it.
-        let lastOutage: Double = max(
-            history.outageEnds[pair.from] ?? -1,
-            history.outageEnds[pair.to] ?? -1
-        )
+        // An outage interrupts a stream from its last arrival until the node is back.
+        let interruptions: [(after: Int, until: Double)] = [pair.from, pair.to].flatMap { node in
+            history.outages[node, default: []].map { outage in
+                (arrivals.last { $0.time <= outage.lowerBound }?.number ?? -1, outage.upperBound)
+            }
+        }
         for number in sent {
             let due: Double = workload.dueTime(of: number)
             let hasArrived: Bool = delivered.contains(number)
             add("\(lane).sent", at: due, pair)
             if hasArrived { add("\(lane).delivered", at: due, pair) }
             if !isReliable { add("fast.loss", hasArrived ? 0 : 100, at: due, pair) }
-            if isReliable, !hasArrived, due > lastOutage { add("reliable.missing", at: due, pair) }
+            if isReliable, !hasArrived,
+                !interruptions.contains(where: { number > $0.after && due <= $0.until })
+            {
+                add("reliable.missing", at: due, pair)
+            }
         }
     }
 
     /// Divides the transfer into equal intervals of about a second, so that their mean is its goodput.
     private mutating func addBulk(_ arrivals: [Arrival], _ workload: Workload, _ pair: NodePair) {
-        let isInOrder: Bool =
-            arrivals.allSatisfy(\.isIntact)
-            && zip(arrivals, arrivals.dropFirst()).allSatisfy { $0.number < $1.number }
+        let isPrefix: Bool =
+            !arrivals.isEmpty && arrivals.enumerated().allSatisfy { $1.isIntact && $1.number == $0 }
         let isComplete: Bool = arrivals.count == workload.count
         let last: Double = arrivals.last?.time ?? workload.end
         let end: Double =
@@ -119,7 +123,7 @@ struct MessageSamples {
         if isComplete { add("bulk.time", length * 1000, at: end, pair) }
         add(
             "bulk.hash_ok",
-            isInOrder && (isComplete || workload.count == nil) ? 1 : 0,
+            isPrefix && (isComplete || workload.count == nil) ? 1 : 0,
             at: end,
             pair
         )

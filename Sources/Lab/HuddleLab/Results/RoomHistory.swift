@@ -20,8 +20,8 @@ struct RoomHistory: Sendable {
     private(set) var faults: [Int: Interval] = [:]
     /// For each node, whom it followed from when; `nil` while it was down or could not write.
     private(set) var leaders: [[(time: Double, leader: Int?)]]
-    /// When each node that was stopped was last back in the room.
-    private(set) var outageEnds: [Int: Double] = [:]
+    /// For each node, the times from when it stopped until it was back in the room.
+    private(set) var outages: [Int: [ClosedRange<Double>]] = [:]
 
     private let experiment: Experiment
     private var views: [Int: (leader: Int?, members: Int)] = [:]
@@ -46,7 +46,9 @@ struct RoomHistory: Sendable {
                 }
             case .joined:
                 guard let restart = restarts.removeValue(forKey: record.node) else { continue }
-                outageEnds[record.node] = record.time
+                outages[record.node] = outages[record.node]?.map {
+                    $0.clamped(to: -.infinity...record.time)
+                }
                 note("rejoined", "", record)
                 samples.append(
                     Sample(
@@ -112,7 +114,7 @@ struct RoomHistory: Sendable {
         if views.removeValue(forKey: record.node)?.leader == record.node {
             killedLeader = (record.time, epochs)
         }
-        outageEnds[record.node] = .infinity
+        outages[record.node, default: []].append(record.time...Double.infinity)
         leaders[record.node].append((record.time, nil))
         updateGauges(at: record.time)
     }

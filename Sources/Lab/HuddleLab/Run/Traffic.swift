@@ -70,26 +70,41 @@ actor Traffic {
 
     private func generate(_ index: Int, to receiver: Int?) async {
         let workload: Workload = plan.workloads[index]
-        let begin: Double = plan.incarnation == 0 ? 0 : clock.now
         // A restarted node skips what was due before.
-        for number in 0..<(workload.count ?? .max)
-        where workload.dueTime(of: number) >= begin || workload.count == nil {
+        let begin: Double = plan.incarnation == 0 ? 0 : clock.now
+        guard let count = workload.count else {
+            if let receiver, workload.start >= begin { await fillLink(index, to: receiver) }
+            return
+        }
+        for number in 0..<count where workload.dueTime(of: number) >= begin {
             await clock.sleep(until: workload.dueTime(of: number))
-            let isOver: Bool =
-                workload.count == nil && (clock.now >= workload.end || workload.start < begin)
-            guard !isStopped, !isOver else { return }
+            guard !isStopped else { return }
             guard let receiver else {
                 Task { await write(number, of: index) }
                 continue
             }
-            if workload.count != nil { emit(.sent(workload: index, number: number, to: receiver)) }
-            let isSent: Bool = await send(
+            emit(.sent(workload: index, number: number, to: receiver))
+            _ = await send(
                 payload(number, of: workload),
                 on: "lab.\(index)",
                 to: receiver,
                 workload
             )
-            if !isSent, workload.count == nil { await clock.sleep(until: clock.now + 0.1) }
+        }
+    }
+
+    /// Sends consecutive messages as fast as they are accepted, until the workload ends.
+    private func fillLink(_ index: Int, to receiver: Int) async {
+        let workload: Workload = plan.workloads[index]
+        await clock.sleep(until: workload.start)
+        var number: Int = 0
+        while !isStopped, clock.now < workload.end {
+            if await send(payload(number, of: workload), on: "lab.\(index)", to: receiver, workload)
+            {
+                number += 1
+            } else {
+                await clock.sleep(until: clock.now + 0.1)
+            }
         }
     }
 
