@@ -212,7 +212,10 @@ struct ConsensusEndpoint: ~Copyable {
             timeout: try peers[index].echo.read(&timestamps, now: now),
             now: now
         )
+        if peers[index].echo.takePing(now: now) { send(.ping, [], to: sender, at: address) }
         switch kind {
+        case .ping: send(.pong, [], to: sender, at: address)
+        case .pong: break
         case .hello, .welcome:
             let isInRoom = try reader.read(UInt8.self) == 1
             if isInRoom, wantsToJoin, consensus.role == .joining {

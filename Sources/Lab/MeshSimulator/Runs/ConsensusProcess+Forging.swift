@@ -17,7 +17,7 @@ extension ConsensusProcess {
         case .fragment:
             let isFirst = datagram[(message + 8)..<(message + 12)].allSatisfy { $0 == 0 }
             return isFirst ? datagram[message + fragmentHeader] : nil
-        case .hello, .welcome, .acknowledgment, nil: return nil
+        case .hello, .welcome, .acknowledgment, .ping, .pong, nil: return nil
         }
     }
 

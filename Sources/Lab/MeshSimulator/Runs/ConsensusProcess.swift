@@ -42,7 +42,7 @@ package final class ConsensusProcess: MeshProcess {
         case refused(request: UInt64)
     }
 
-    enum Kind: UInt8 { case hello = 0, welcome, control, fragment, acknowledgment }
+    enum Kind: UInt8 { case hello = 0, welcome, control, fragment, acknowledgment, ping, pong }
 
     /// This process.
     package let process: ProcessID

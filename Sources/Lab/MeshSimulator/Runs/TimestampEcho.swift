@@ -8,6 +8,14 @@ struct TimestampEcho {
     private var offset: Int64?
     private var smoothed: Duration = .zero
     private var latest: (roundTrip: Duration, time: Instant) = (.zero, .zero)
+    private var nextPing: Instant = .zero
+
+    /// Returns whether to measure again, as a transport does; a long sample may span a pause.
+    mutating func takePing(now: Instant) -> Bool {
+        guard latest.roundTrip > .milliseconds(200), nextPing <= now else { return false }
+        nextPing = now + .seconds(1)
+        return true
+    }
 
     /// Appends the local time, and the peer's last timestamp advanced by how long it was held.
     func write(into bytes: inout [UInt8], now: Instant) {
