@@ -188,6 +188,8 @@ extension Engine {
 
     /// The room's state moved: tell the application, and look at what waited for it.
     mutating func observeRoom(now: Instant) {
+        // Until it is admitted, a resuming node may still discard what it has learned.
+        if case .resuming = membership, consensus?.role == .joining { return }
         guard let room = appliedRoom else { return }
         let changes = observer.observe(room)
         guard !changes.isEmpty else { return }
