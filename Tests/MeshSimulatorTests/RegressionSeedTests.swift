@@ -11,6 +11,8 @@ struct RegressionSeedTests {
             ("a conflict passes through two merges", .engine, 38_351_114),
             ("a provider read a message before it rejoined", .engine, 91_085_279),
             ("a leader's view cannot commit after an adoption", .consensus, 29_963_950),
+            ("a resuming node discards a state that it reported", .engine, 1_716_149),
+            ("a later view drops an uncommitted merge", .consensus, 44_571_836),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -50,13 +50,12 @@ extension ConsensusCore {
     }
 
     /// My branch as it stands; `nil` until all of it is committed and applied.
-    func handover(to winner: BranchSummary, in talk: Talk) -> Message.Branch? {
+    func handover(to theirs: Lineage, nonce: UInt64, echoed: UInt64) -> Message.Branch? {
         guard let view, commit == log.head, replica.applied.index == log.head else { return nil }
         var mine = Lineage(
             views: Array(replica.lineage.suffix(ConsensusLimits.offeredLineage)),
             head: log.head
         )
-        let theirs = winner.history
         let fork = Fork(mine, theirs)
         for place in mine.views.indices where mine.views[place].epoch == view.epoch {
             mine.views[place].until = log.head
@@ -75,8 +74,8 @@ extension ConsensusCore {
             }
         }
         return Message.Branch(
-            nonce: talk.nonce,
-            echoed: talk.theirNonce,
+            nonce: nonce,
+            echoed: echoed,
             epoch: view.epoch,
             head: log.headPosition,
             members: view.members,

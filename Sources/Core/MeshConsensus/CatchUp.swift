@@ -439,6 +439,7 @@ extension ConsensusCore {
             install: target.install
         )
         if let restored = staged.replica {
+            if target.install.merge != nil { keepBranch(leavingFor: restored) }
             if displayed == nil, role != .joining { displayed = replica }
             replica = restored
             commit = restored.applied.index

@@ -55,6 +55,7 @@ struct ConsensusCore: ~Copyable, Sendable {
     var checkpoints: [Replica] = []
     /// Committed commands of a branch I gave up that the other branch has too, with my results.
     var disputed: [DisputedEntry] = []
+    var pendingBranch: PendingBranch?
 
     var links = TagMap<Link>()
     /// The slack of the slowest live link, for timers that wait for the whole view.
@@ -132,6 +133,7 @@ struct ConsensusCore: ~Copyable, Sendable {
         viewSince = other.viewSince
         checkpoints = other.checkpoints
         disputed = other.disputed
+        pendingBranch = other.pendingBranch
         links = other.links
         largestSlack = other.largestSlack
         lastChunk = other.lastChunk
@@ -422,6 +424,7 @@ extension ConsensusCore {
         tickAttempt()
         tickCatchUp()
         tickTalk()
+        tickPendingBranch()
         tickBeacons()
         tickHeads()
         tickRelays()
@@ -476,6 +479,7 @@ extension ConsensusCore {
     /// The next time that a way to a log, a talk, a campaign or those who want to join need attention.
     private var nextWorkDue: Instant {
         var next = min(nextCatchUpDue, nextTalkDue, nextLearnerDue, nextQuorumDue)
+        if let pendingBranch { next = min(next, pendingBranch.nextOffer) }
         guard let epoch = view?.epoch else { return next }
         if promised > epoch, isLeading || now < nextPatienceDue {
             next = min(next, nextPatienceDue)

@@ -42,7 +42,7 @@ struct Talk: Sendable {
 // view whose merge entry takes that in.
 extension ConsensusCore {
     /// Whether a merge may be talked about now.
-    private var mayTalk: Bool {
+    var mayTalk: Bool {
         isLeading && isUsable && leading?.hasQuorum == true && attempt == nil && departure == nil
             && now >= talkBackoff
     }
@@ -139,7 +139,13 @@ extension ConsensusCore {
     private mutating func sendBranch() {
         guard let talk, let winner = talk.theirs else { return }
         if talk.branch == nil {
-            guard let branch = handover(to: winner, in: talk) else { return }
+            guard
+                let branch = handover(
+                    to: winner.history,
+                    nonce: talk.nonce,
+                    echoed: talk.theirNonce
+                )
+            else { return }
             self.talk?.branch = branch
             self.talk?.progressAt = now
         }
@@ -223,6 +229,7 @@ extension ConsensusCore {
     }
 
     mutating func receiveBranch(_ branch: Message.Branch, _ process: ProcessID) {
+        if branch.nonce == 0, view?.contains(process) == true { return merge(pending: branch) }
         guard let current = talk, current.peer == process, branch.echoed == current.nonce,
             branch.nonce == current.theirNonce, let theirs = current.theirs, attempt == nil,
             isUsable, current.mine.outranks(theirs), branch.epoch == theirs.epoch,

@@ -34,7 +34,7 @@ struct ReplicationProgress: Sendable {
         return true
     }
 
-    /// Retransmits if the follower's head stands still although a later heartbeat reached it.
+    /// Retransmits if the follower's head does not advance although a later heartbeat reached it.
     mutating func recordHead(_ head: UInt64, asOf probe: Instant, timeout: Duration, now: Instant) {
         if head == lastReportedHead, probe >= sentAt {
             rewind(to: match + 1, timeout: timeout, now: now)
