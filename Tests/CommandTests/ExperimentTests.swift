@@ -140,7 +140,8 @@ struct ExperimentTests {
               expect: ["reliable.missing > 0 during 0s..50s", "reliable.missing == 0 during 52s..60s"] }
             """
         try withFile(text) { home, file in
-            #expect(try verdicts(home.run("lab", "run", file, "--json").output) == [true, true])
+            let outcome = try home.run("lab", "run", file, "--json")
+            #expect(try verdicts(outcome.output) == [true, true])
         }
     }
 

@@ -13,6 +13,8 @@ struct RegressionSeedTests {
             ("a leader's view cannot commit after an adoption", .consensus, 29_963_950),
             ("a resuming node discards a state that it reported", .engine, 1_716_149),
             ("a later view drops an uncommitted merge", .consensus, 44_571_836),
+            ("a merged branch is longer than the log", .consensus, 62_279_226),
+            ("a result's index lies beyond the log", .consensus, 62_279_348),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

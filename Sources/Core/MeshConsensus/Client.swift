@@ -281,7 +281,7 @@ extension ConsensusCore {
         case .refused: return .notPrimary
         case .done(let outcome):
             if let process {
-                wait(key, outcome.position.index, process, command.level)
+                wait(key, index(of: outcome), process, command.level)
                 answerWaiters()
             }
             return nil
@@ -394,6 +394,11 @@ extension ConsensusCore {
         leading?.waiters.append(.init(index: index, process: process, key: key, level: level))
     }
 
+    /// An index up to which this log contains a result; one from a merged branch may lie beyond its end.
+    private func index(of outcome: Origins.Outcome) -> UInt64 {
+        min(outcome.position.index, replica.applied.index)
+    }
+
     /// What every member of the view holds.
     private var heldByAll: UInt64 {
         guard let members = leading?.progress.values else { return 0 }
@@ -416,7 +421,7 @@ extension ConsensusCore {
                 }
                 switch replica.origins.answer(waiter.key.origin, waiter.key.sequence) {
                 case .done(let outcome)
-                where waiter.level == .all && outcome.position.index > all:
+                where waiter.level == .all && index(of: outcome) > all:
                     left.append(waiter)
                 case .done(let outcome):
                     reply(waiter.key.sequence, .done, outcome, to: waiter.process)
@@ -535,7 +540,7 @@ extension ConsensusCore {
                     pending.command.origin,
                     pending.command.sequence
                 ),
-                pending.command.level != .all || outcome.position.index <= all
+                pending.command.level != .all || index(of: outcome) <= all
             else { continue }
             complete(
                 pending.command.sequence,

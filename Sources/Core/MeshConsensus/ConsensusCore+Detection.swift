@@ -41,7 +41,12 @@ extension ConsensusCore {
     }
 
     /// W: silence after which probing starts.
-    func probeStart(_ tag: UInt64) -> Duration { awaitedInterval * 3 / 2 + slack(tag) / 2 }
+    func probeStart(_ tag: UInt64) -> Duration {
+        let queue: Duration? = links.index(of: tag).map {
+            links.values[$0].detector.queueAllowance(now: now)
+        }
+        return awaitedInterval * 3 / 2 + (slack(tag) + (queue ?? .zero)) / 2
+    }
 
     /// D on a LAN: its start by the view's size, raised by `caution` and own health.
     private func baseDetection(caution: Double = 1) -> Duration {

@@ -235,12 +235,13 @@ extension ConsensusCore {
         guard from <= last, let previousHash = log.hash(at: from - 1) else { return }
         // Who asks for the same again may have what was sent on its way, on a lane that loses nothing:
         // each repetition waits twice as long, up to 2 s.
-        if let link = links[process.tag], link.servedFrom == from {
+        if let link = links[process.tag], link.servedFrom == from, link.servedAt >= viewSince {
             let pause = Duration.milliseconds(30) * (1 << min(link.servedTimes, 6))
             guard now - link.servedAt >= pause + link.timer.slack else { return }
         }
+        let since: Instant = viewSince
         links.update(process.tag) {
-            $0.servedTimes = $0.servedFrom == from ? $0.servedTimes + 1 : 0
+            $0.servedTimes = $0.servedFrom == from && $0.servedAt >= since ? $0.servedTimes + 1 : 0
             $0.servedFrom = from
             $0.servedAt = now
         }

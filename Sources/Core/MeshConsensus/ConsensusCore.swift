@@ -84,6 +84,7 @@ struct ConsensusCore: ~Copyable, Sendable {
     var talk: Talk?
     var talkBackoff: Instant
     var talkFailures = 0
+    var failedMergePeer: UInt64?
     var learners = TagMap<Learner>()
     var challenges = TagMap<Challenge>()
     var served: ServedSnapshot?
@@ -152,6 +153,7 @@ struct ConsensusCore: ~Copyable, Sendable {
         talk = other.talk
         talkBackoff = other.talkBackoff
         talkFailures = other.talkFailures
+        failedMergePeer = other.failedMergePeer
         learners = other.learners
         challenges = other.challenges
         served = other.served

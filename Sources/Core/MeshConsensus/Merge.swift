@@ -42,9 +42,10 @@ struct Talk: Sendable {
 // view whose merge entry takes that in.
 extension ConsensusCore {
     /// Whether a merge may be talked about now.
-    var mayTalk: Bool {
+    var mayTalk: Bool { canMerge && now >= talkBackoff }
+
+    private var canMerge: Bool {
         isLeading && isUsable && leading?.hasQuorum == true && attempt == nil && departure == nil
-            && now >= talkBackoff
     }
 
     mutating func receiveBeacon(_ beacon: Message.Beacon, _ process: ProcessID) {
@@ -168,9 +169,8 @@ extension ConsensusCore {
     }
 
     mutating func endTalk(failed: Bool) {
-        guard talk != nil else { return }
-        talk = nil
-        guard failed else { return }
+        guard let peer = talk.take()?.peer, failed else { return }
+        failedMergePeer = peer.tag
         talkFailures = min(talkFailures + 1, 4)
         let pause: Duration = .milliseconds(60) * (1 << talkFailures)
         talkBackoff = now + pause + random.duration(in: .zero...pause)
@@ -184,7 +184,8 @@ extension ConsensusCore {
         }
         guard view.member(tag: process.tag) == nil else { return }
         if talk == nil || talk?.peer != process {
-            guard mayTalk else {
+            // One unresponsive branch must not keep this one from merging with the others.
+            guard process.tag == failedMergePeer ? mayTalk : canMerge else {
                 return send(.mergeEnd(nonce: offer.nonce, isBusy: true), to: process)
             }
             if let talk {

@@ -53,6 +53,6 @@ extension ConsensusCore {
     }
 
     private func isMerged(_ branch: Message.Branch) -> Bool {
-        Lineage(views: replica.lineage, head: replica.applied.index).covers(branch.head)
+        replica.lineage.contains { $0.epoch == branch.head.epoch && $0.until >= branch.head.index }
     }
 }
