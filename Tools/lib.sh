@@ -7,7 +7,7 @@ cd "$root" || exit 1
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
 needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
-    openssh-server openssh-client)
+    openssh-server openssh-client nftables procps wireguard-go wireguard-tools)
 
 # The released commit: the baseline for API compatibility and for which files count as new.
 release=48e4a48

@@ -122,7 +122,7 @@ struct InviteTests {
         )
         let text = link.text
         #expect(text.hasPrefix("huddle:?v=1&s=-_v7-_v7"))
-        #expect(text.hasSuffix("&a=192.168.1.2:700&a=[fd00::1]:9"))
+        #expect(text.hasSuffix("&a=192.168.1.2:700&a=[fd00::1]:9&b=8.8.8.8:53"))
         let read = try #require(InviteLink(text))
         #expect(read.secret.equals(link.secret))
         #expect(read.isSingleUse == false)
@@ -189,6 +189,6 @@ struct InviteTests {
     func linkTable(row: LinkRow) {
         let link = InviteLink(row.text)
         #expect((link != nil) == row.isGood)
-        if row.because == "the least" { #expect(link?.isSingleUse == true) }
+        if row.because == "the least" { #expect(link?.isSingleUse == nil) }
     }
 }

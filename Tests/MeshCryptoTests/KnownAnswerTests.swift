@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 3.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 4.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "d8849d41d340f93be88cb96b4d710ee4")
-        #expect(fingerprint(run.second) == "7bc5b01f8ba8fb99062625d8c6db56f5")
-        #expect(fingerprint(run.third) == "0ea070fd2156daa1a2b11a0eacaa75f5")
+        #expect(fingerprint(run.first) == "e963cb717de4e91d1ddd6fccea25a2c5")
+        #expect(fingerprint(run.second) == "cbd1ad94e62682222c1b8a144d49f321")
+        #expect(fingerprint(run.third) == "8dee4a9e0466d29fff48c4e167fb2e13")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "7178e756b88d8e7ea748cfad895818a6")
+        #expect(fingerprint(data) == "717e25b24c3a7884a81580ed8fe94355")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "0f9fa21a71b537bca74ae939c3cd5580")
+        #expect(fingerprint(hello) == "122470505d42f6efedab108bc9011257")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "149495e2b735b5a951997fb2bb233e49")
+        #expect(fingerprint(retry) == "b31f03d28d4d117f04a09e3e10e3b105")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "6f2349f61b9a0f14a062a1f382bd06ea")
-        #expect(fingerprint(run.second) == "7ece1123393265e5f69e8e8deefa1123")
-        #expect(fingerprint(run.third) == "6f60423e1e531dc87f0f753edfea755b")
+        #expect(fingerprint(run.first) == "d06222fda6eaf54fb882485bbb9d7588")
+        #expect(fingerprint(run.second) == "5bf6e9d75bb270dc892053ea425fb225")
+        #expect(fingerprint(run.third) == "28666f906aaa0f381bb6d1706b152dd5")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "6ce6ce51198de6e58023ed3694e2ab0c")
+        #expect(fingerprint(data) == "4d7bc253262e6edf136c5cd74ccc3bf3")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "bda53c88db983e749bedade44ec1bdce")
+        #expect(fingerprint(member) == "ef25a1c59d0a37ba8ff0176ff9402980")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "af40d600032a739e89fea8198757905e")
+        #expect(fingerprint(joining) == "91fe565072ab51d2c5471b664f4ef5b5")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -49,12 +49,12 @@ struct CodingTests {
             ),
             DirectoryMessage.Entry(
                 nodeID: .zero,
-                address: SocketAddress(high: 0xfe80 << 48, low: 9, scope: 3, port: 1)
+                address: SocketAddress(high: 0xfe80 << 48, low: 9, port: 1)
             ),
         ]
         let message = DirectoryMessage(entries: entries)
         let bytes = message.encoded
-        #expect(bytes.count == 1 + 2 * 54)
+        #expect(bytes.count == 1 + 2 * 50)
         #expect(try DirectoryMessage(reading: bytes.raw) == message)
         for count in 0..<bytes.count {
             let cut = Array(bytes.prefix(count))

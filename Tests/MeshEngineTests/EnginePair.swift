@@ -12,7 +12,7 @@ import Testing
 final class EngineWorld {
     final class Node {
         var engine: Engine
-        let address: SocketAddress
+        var address: SocketAddress
         var deadline: Instant?
         var events: [Event] = []
         let readers = ChannelReaders()
@@ -26,8 +26,9 @@ final class EngineWorld {
     var now: Instant { network.schedule.now }
     private(set) var nodes: [Node] = []
     /// Every datagram sent so far, in order.
-    private(set) var wire: [[UInt8]] = []
-    var network: VirtualNetwork<(from: Int, to: Int, bytes: [UInt8])>
+    private(set) var sent: [(from: Int, to: Destination, bytes: [UInt8])] = []
+    var wire: [[UInt8]] { sent.map(\.bytes) }
+    var network: VirtualNetwork<(from: SocketAddress, to: Int, bytes: [UInt8])>
     /// The person behind every node, if any.
     private let person: Identity?
     /// The part of datagrams that the network loses.
@@ -86,13 +87,18 @@ final class EngineWorld {
         node.events.append(contentsOf: outlets.events)
         for entry in outlets.batch.entries {
             var bytes = outlets.batch.bytes(of: entry)
-            wire.append(bytes)
+            sent.append((index, entry.destination, bytes))
             alter(&bytes)
             guard hasMulticast || entry.destination != .discovery else { continue }
-            entry.destination.forEachNode(of: nodes.count, from: index) { to in
-                guard passes(index, to) else { return }
-                network.send(bytes, from: index, to: to) { (index, to, $0) }
-            }
+            entry.destination.forEachNode(
+                of: nodes.count,
+                from: index,
+                address: { nodes[$0].address },
+                { to in
+                    guard passes(index, to) else { return }
+                    network.send(bytes, from: index, to: to) { (node.address, to, $0) }
+                }
+            )
         }
         for report in node.readers.consume(outlets.events, now: now) {
             command(index, .messaging(.report(report)))
@@ -102,6 +108,13 @@ final class EngineWorld {
     func command(_ index: Int, _ command: Command) {
         nodes[index].engine.handle(.command(command), now: now)
         drive(index)
+    }
+
+    /// Gives a node another address.
+    func move(_ index: Int) {
+        let lost = nodes[index].address.with(port: 0)
+        nodes[index].address = SocketAddress(node: index, subnet: 1)
+        command(index, .networkChanged(own: [nodes[index].address], lost: [lost]))
     }
 
     /// Lets virtual time pass.
@@ -122,7 +135,7 @@ final class EngineWorld {
             let expiry = timer.flatMap { nodes[$0].deadline } ?? .distantFuture
             if let landed = network.schedule.pop(until: min(expiry, end))?.action {
                 nodes[landed.to].engine.handle(
-                    .datagram(landed.bytes.raw, from: nodes[landed.from].address),
+                    .datagram(landed.bytes.raw, from: landed.from),
                     now: now
                 )
                 drive(landed.to)

@@ -152,6 +152,11 @@ struct WireFormatTests {
                 nonce: 3,
                 digest: { Hash.digest(.participant, $0) }
             ).bytes
+        var addresses: [UInt8] = []
+        Frame.addresses(sequence: 1, [SocketAddress(192, 168, 0, 7, port: 18_518)]).encode(
+            into: &addresses
+        )
+        vectors["frame.addresses"] = addresses
         vectors["directory"] =
             DirectoryMessage(entries: [
                 DirectoryMessage.Entry(

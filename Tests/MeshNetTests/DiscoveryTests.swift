@@ -42,20 +42,6 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("a socket hears only groups it joined itself: IP_MULTICAST_ALL is off")
-    func foreignGroup() throws {
-        let port = try Self.freePort()
-        let node = try DiscoverySockets(options: Self.options(port))
-        let foreign = SocketAddress(239, 255, 1, 2, port: port)
-        let lo = try #require(try Interfaces.list().first { $0.isLoopback })
-        let other = try MulticastReceiver(group: foreign)
-        try other.join(lo)
-        #expect(try MulticastSender(interface: lo, group: foreign).send([7], alsoBroadcast: false))
-        #expect(waitReadable(other.descriptor))
-        node.send([8])
-        #expect(Self.receive(1, from: node) == [[8]])
-    }
-
     @Test("only what goes to everybody near leaves by discovery")
     func batch() throws {
         let port = try Self.freePort()

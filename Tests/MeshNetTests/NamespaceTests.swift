@@ -194,11 +194,11 @@ struct NamespaceTests {
             system("ip -n \(cable.names[0]) link set mesh0 up")
             while !sockets.rescan(), news.wait() {}
             let between = sockets.senders.map(\.interface.name)
-            let joined = sockets.receivers[0].interfaces.count
+            let joined = sockets.send([1])
             system("ip -n \(cable.names[0]) link del mesh0")
             sockets.rescan()
             let after = sockets.senders.map(\.interface.name)
-            return (before, between, joined, after, sockets.receivers[0].interfaces.count)
+            return (before, between, joined, after, sockets.send([2]))
         }
         #expect(changes.0 == ["lo"])
         #expect(changes.1 == ["lo", "mesh0"])

@@ -44,12 +44,19 @@ import Testing
             Swarm(seed: $0, nodes: nil, start: Self.start, duration: .seconds(1), shape: .wide)
         }
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
-        for kind in Swarm.Class.allCases where !rare.contains(kind) {
+        let ofHosts: [Swarm.Class] = [.multihoming, .firewall]
+        for kind in Swarm.Class.allCases where !(rare + ofHosts).contains(kind) {
             let share = swarms.count { $0.classes.contains(kind) }
             #expect((35...120).contains(share), "\(kind): \(share)")
         }
         let small = (1...200).map { Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil) }
         for kind in rare { #expect((5...30).contains(small.count { $0.classes.contains(kind) })) }
+        let hosts = (1...200).map {
+            Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil, shape: .hosts)
+        }
+        for kind in ofHosts + [.move] {
+            #expect((30...70).contains(hosts.count { $0.classes.contains(kind) }))
+        }
     }
 
     @Test("a wide run has 1 to 64 nodes by the mix of 30-consensus §16")

@@ -224,15 +224,15 @@ import Testing
         #expect(host.endpoint.statistics.sent == sent)
     }
 
-    @Test("invites need a room, four are open at most, and each has its own slot")
+    @Test("invites need a room, 64 are open at most, and each has its own slot")
     func inviteLimits() throws {
         let (network, host, guest) = hostAndGuest()
         #expect(throws: InviteError.noRoom) { try guest.endpoint.openInvite(now: network.now) }
-        for _ in 0..<4 { _ = try host.endpoint.openInvite(now: network.now) }
-        #expect(throws: InviteError.tooMany(limit: 4)) {
+        for _ in 0..<64 { _ = try host.endpoint.openInvite(now: network.now) }
+        #expect(throws: InviteError.tooMany(limit: 64)) {
             try host.endpoint.openInvite(now: network.now)
         }
-        #expect(Set(host.endpoint.openInvites.map(\.slot)).count == 4)
+        #expect(Set(host.endpoint.openInvites.map(\.slot)).count == 64)
         host.endpoint.closeInvites(now: network.now)
         #expect(host.endpoint.openInvites.isEmpty)
         #expect(host.burned.isEmpty)

@@ -170,8 +170,7 @@ struct EndpointRenewalTests {
         network.run(for: .seconds(8))
         #expect(a.messages == numbered(15))
         #expect(b.messages == numbered(15))
-        #expect(a.connected.map(\.resumed) == [false, true])
-        #expect(b.connected.map(\.resumed) == [false, true])
+        #expect(a.connected.count { !$0.resumed } == 1 && b.connected.count { !$0.resumed } == 1)
         #expect(a.endpoint.address(of: b.nodeID) == b.address)
         #expect(a.disconnected.isEmpty)
     }

@@ -119,7 +119,7 @@ struct FrameTests {
         var testDescription: String { because }
     }
     static let bad = [
-        Bad(bytes: [0x06], error: .unknownType(6, at: 0), because: "a reserved type"),
+        Bad(bytes: [0x07], error: .unknownType(7, at: 0), because: "a reserved type"),
         Bad(bytes: [0x40], error: .unknownType(0x40, at: 0), because: "40–7F are reserved"),
         Bad(bytes: [0x14, 8, 0, 0, 0], error: .reserved(at: 1), because: "a MESSAGE flag"),
         Bad(bytes: [0x15, 8, 0, 0, 0, 0], error: .reserved(at: 1), because: "a FAST flag"),

@@ -15,10 +15,10 @@ extension HuddleError {
 
     init(_ failure: InviteError) {
         switch failure {
-        case .tooMany:
+        case .tooMany(let limit):
             self.init(
                 .tooManyInvites,
-                "too many open invitations: the limit is 4",
+                "too many open invitations: the limit is \(limit)",
                 hint: "close them with 'huddle invite --close'"
             )
         case .noRoom: self = .noRoom

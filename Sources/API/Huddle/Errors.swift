@@ -37,7 +37,7 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let notPrimary = Kind(code: "notPrimary")
         /// The wait was cancelled; what was asked for may still happen.
         public static let cancelled = Kind(code: "cancelled")
-        /// Four invitations are open already.
+        /// 64 invitations are open already.
         public static let tooManyInvites = Kind(code: "tooManyInvites")
         /// Another process uses the UDP port.
         public static let portInUse = Kind(code: "portInUse")
@@ -118,19 +118,22 @@ extension JoinError: CustomStringConvertible {
         }
     }
 
+    private static let firewallHint: String =
+        "A firewall on the inviting machine must allow UDP ports 18517 to 18525; run 'huddle doctor' there"
+
     /// What to try next.
     public var hint: String? {
         switch self {
         case .mistyped: "check it for typing errors and try again"
         case .notFound:
-            "check that the inviting node is running and that the invitation is unused and "
-                + "less than 10 minutes old; if multicast is blocked, use the invitation link "
-                + "instead of the code"
+            "check that the invitation is still open; if multicast is blocked, use the link or --at. "
+                + Self.firewallHint
         case .unconfirmed: "ask a member to create a new one with 'huddle invite'"
         case .incompatible: "install the same version of Huddle on both machines"
         case .roomFull: "a member must run 'huddle leave' first"
         case .unreachable:
-            "check the address, the port (run 'huddle status' on that machine) and any firewalls"
+            "check that the invitation is still open, and the port with 'huddle status' on that machine. "
+                + Self.firewallHint
         case .identityChanged: "compare fingerprints in person: 'huddle keys verify FINGERPRINT'"
         case .evicted: "contact a member of the room"
         case .notAdmitted: "try again"

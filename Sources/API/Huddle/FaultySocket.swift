@@ -39,7 +39,7 @@ package struct FaultySocket {
     /// Returns whether a received datagram passes at once; otherwise it is dropped or delayed.
     mutating func admit(
         _ bytes: RawSpan,
-        from address: SocketAddress,
+        on path: NetworkPath,
         node: NodeID?,
         isDiscovery: Bool,
         now: Instant
@@ -47,13 +47,19 @@ package struct FaultySocket {
         let deliveries: [Delivery]? = rules.judge(
             byteCount: bytes.byteCount,
             direction: .incoming,
-            address: address,
+            address: path.remote,
             node: node,
             cutsOnly: isDiscovery,
             now: now
         )
         guard let deliveries, deliveries != [Delivery(delay: .zero)] else { return true }
-        incoming.hold(bytes.copied, address: address, deliveries: deliveries, now: now)
+        incoming.hold(
+            bytes.copied,
+            address: path.remote,
+            local: path.local,
+            deliveries: deliveries,
+            now: now
+        )
         return false
     }
 
@@ -72,9 +78,15 @@ package struct FaultySocket {
             )
             let bytes: [UInt8] = batch.bytes(of: entry)
             if let deliveries, deliveries != [Delivery(delay: .zero)] {
-                outgoing.hold(bytes, address: address, deliveries: deliveries, now: now)
+                outgoing.hold(
+                    bytes,
+                    address: address,
+                    local: entry.source,
+                    deliveries: deliveries,
+                    now: now
+                )
             } else {
-                passed.append(bytes, to: entry.destination)
+                passed.append(bytes, to: entry.destination, from: entry.source)
             }
         }
         port.send(passed)
@@ -84,7 +96,7 @@ package struct FaultySocket {
     mutating func releaseDue(now: Instant) -> [HeldDatagrams.Held] {
         var due: DatagramBatch = DatagramBatch()
         while let datagram = outgoing.popDue(now: now) {
-            due.append(datagram.bytes, to: .address(datagram.address))
+            due.append(datagram.bytes, to: .address(datagram.address), from: datagram.local)
         }
         port.send(due)
         var received: [HeldDatagrams.Held] = []

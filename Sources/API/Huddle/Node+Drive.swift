@@ -17,6 +17,8 @@ extension Node {
             for (index, receiver) in (discovery?.receivers ?? []).enumerated() {
                 try watch(receiver.descriptor) { $0.receiveDiscovery(from: index) }
             }
+            monitor = host == nil ? nil : try? InterfaceMonitor()
+            if let monitor { try watch(monitor.descriptor) { $0.rescanInterfaces() } }
         } catch {
             throw HuddleError(.system, "cannot monitor the node's sockets: \(error)")
         }
@@ -28,7 +30,10 @@ extension Node {
         turnHandler = loop.addTurnHandler { [weak self] in
             self?.assumeIsolated { $0.endTurn() }
         }
-        rescanInterfaces()
+        if host != nil {
+            announceAddresses(lost: [])
+            rescanInterfaces()
+        }
         endTurn()
     }
 
@@ -64,21 +69,26 @@ extension Node {
         guard !received.isEmpty else { return }
         loop.advance(to: received.instant)
         let now = loop.turnInstant
-        received.forEach { take($0, from: $1, isDiscovery: isDiscovery, now: now) }
+        let batch: ReceiveBatch = received
+        for datagram in batch.datagrams where host?.accepts(interface: datagram.interface) != false
+        {
+            let path: NetworkPath = NetworkPath(datagram.from, from: datagram.to)
+            take(batch.bytes(of: datagram), on: path, isDiscovery: isDiscovery, now: now)
+        }
         // Readers on this thread answer within the turn, and those of others begin sooner.
         engine.hear(now: now, into: &outlets.events)
         deliverEvents()
     }
 
     /// Passes a datagram through the fault rules to the engine.
-    func take(_ bytes: RawSpan, from address: SocketAddress, isDiscovery: Bool, now: Instant) {
+    func take(_ bytes: RawSpan, on path: NetworkPath, isDiscovery: Bool, now: Instant) {
         isDirty = true
         if socket.isImpaired {
-            let node: NodeID? = engine.sender(of: bytes) ?? owner(of: address)
-            guard socket.admit(bytes, from: address, node: node, isDiscovery: isDiscovery, now: now)
+            let node: NodeID? = engine.sender(of: bytes) ?? owner(of: path.remote)
+            guard socket.admit(bytes, on: path, node: node, isDiscovery: isDiscovery, now: now)
             else { return }
         }
-        engine.handle(.datagram(bytes, from: address), now: now)
+        engine.handle(.datagram(bytes, from: path.remote, to: path.local), now: now)
     }
 
     private func deadlineCame() {
@@ -134,17 +144,25 @@ extension Node {
     }
 
     private func releaseDelayed() {
-        for (address, bytes) in socket.releaseDue(now: loop.turnInstant) {
+        for (address, local, bytes) in socket.releaseDue(now: loop.turnInstant) {
             isDirty = true
-            engine.handle(.datagram(bytes.raw, from: address), now: loop.turnInstant)
+            engine.handle(.datagram(bytes.raw, from: address, to: local), now: loop.turnInstant)
         }
         loop.arm(timers[1], at: socket.deadline)
     }
 
     /// Follows interfaces that come and go.
     private func rescanInterfaces() {
-        if discovery?.rescan() == true { handle(.networkChanged) }
-        loop.arm(timers[2], at: loop.turnInstant + .seconds(3))
+        monitor?.drain()
+        discovery?.rescan()
+        if let lost = host?.rescan() { announceAddresses(lost: lost) }
+        if monitor == nil { loop.arm(timers[2], at: loop.turnInstant + .seconds(3)) }
+    }
+
+    private func announceAddresses(lost: [SocketAddress]) {
+        let own: [SocketAddress]? =
+            configuration.advertisesAddresses ? host?.advertised(port: port) : nil
+        handle(.networkChanged(own: own ?? [], lost: lost))
     }
 
     private func watch(

@@ -43,21 +43,19 @@ extension Node {
         case .room(let event): hear(event)
         case .clock(let map): sharedClock.withLock { $0 = map }
         case .inviteUsed(let node, let slot):
-            invites[slot] = nil
             tell(.inviteUsed(slot: Int(slot), by: node))
         case .inviteBurned(let slot, let reason):
-            invites[slot] = nil
             tell(.inviteBurned(slot: Int(slot), reason: Self.words(reason)))
         case .peer(let node, let change):
             if case .connected(let address) = change { note(address, of: node) }
+            if case .migrated(let path) = change { note(path.remote, of: node) }
+            peerChanges.send((node, change))
         case .merged(let report): tell(.merged(MergeSummary(report)))
         case .versionMismatch(let mismatch): configuration.onVersionMismatch(mismatch)
         case .evidence(let against): tell(.equivocated(against))
         case .branchDiscarded(let writes): tell(.writesDiscarded(count: writes.count))
-        case .inviteOpened(let request, let invite):
-            invites[invite.code.slot] = invite
-            requests.answer(request, with: event)
-        case .inviteRefused(let request, _), .joined(let request), .joinFailed(let request, _),
+        case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
+            .joinFailed(let request, _),
             .left(let request), .completed(let request, _), .readReady(let request, _):
             requests.answer(request, with: event)
         }
@@ -108,7 +106,6 @@ extension Node {
             storage.record = nil
             tell(.left)
             end(nil, GroupSessionError(exit))
-            invites = [:]
         case .connecting: registry.forgetEnded()
         case .none: break
         }
@@ -177,7 +174,7 @@ extension Node {
     private static func words(_ reason: BurnReason) -> String {
         switch reason {
         case .guesses: "the invitation was closed after five wrong guesses"
-        case .expired: "the invitation expired after ten minutes"
+        case .expired: "the invitation has expired"
         }
     }
 }

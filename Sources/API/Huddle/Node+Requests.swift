@@ -101,6 +101,7 @@ extension Node {
         requests.abandonAll()
         registry.close()
         roomUpdates.finish()
+        peerChanges.finish()
         notices.broadcast.finish()
         contents.removeAll()
     }

@@ -3,7 +3,7 @@ import MeshEngine
 import MeshNet
 import MeshSession
 import MeshTransport
-import MeshWire
+package import MeshWire
 
 // The room as the application sees it, read from the engine's own state.
 
@@ -55,45 +55,60 @@ extension Node {
 
     // MARK: Invitations
 
-    func invite() async throws(HuddleError) -> Invite {
-        switch await perform({ .openInvite($0) }) {
-        case .inviteOpened(_, let invite)?:
-            return Invite(
-                code: invite.code.text,
-                link: link(invite.link).text,
-                slot: Int(invite.code.slot),
-                lifetime: invite.expires - loop.turnInstant
+    func invite(uses: Int, lifetime: Duration?) async throws(HuddleError) -> Invite {
+        guard Invite.useLimits.contains(uses), lifetime.map(Invite.lifetimeLimits.contains) != false
+        else {
+            throw HuddleError(
+                .refused,
+                "an invitation must have 1 to 1000 uses, and last from 1 s to 30 days"
             )
+        }
+        switch await perform({ .openInvite($0, uses: uses, lifetime: lifetime) }) {
+        case .inviteOpened(_, let invite)?: return describe(invite)
         case .inviteRefused(_, let refusal)?: throw HuddleError(refusal)
         default: throw abandoned
         }
     }
 
-    package func closeInvites() {
-        handle(.closeInvites)
-        invites = [:]
+    package var invites: [Invite] { engine.invites.map(describe) }
+
+    package func closeInvites(slot: Int? = nil) {
+        handle(.closeInvites(slot: slot.map { UInt8(clamping: $0) }))
     }
 
-    /// The addresses of this machine's interfaces that the node listens at.
-    private var localAddresses: [SocketAddress] {
-        if let address = socket.simulatedAddress { return [address] }
-        guard configuration.reach == .everywhere else {
-            return [SocketAddress(127, 0, 0, 1, port: port)]
-        }
-        // Without the list there are no hints, and discovery has to do.
-        let interfaces = (try? Interfaces.list()) ?? []
-        return interfaces.filter { $0.isUp && !$0.isLoopback }.flatMap { interface in
-            interface.addresses.map(\.address).filter { !$0.isLinkLocal }
+    /// Looks for members of the room at these addresses.
+    package func dial(_ addresses: [SocketAddress]) { handle(.dial(addresses)) }
+
+    /// The connected nodes that have these addresses.
+    package func peers(at addresses: [SocketAddress]) -> [NodeID] {
+        addresses.compactMap { engine.node(at: $0) }
+    }
+
+    /// Supplements multicast during a join, until the task is cancelled.
+    func probeNeighbors() async {
+        guard discovery != nil, host != nil else { return }
+        await loop.sleep(for: .milliseconds(300))
+        while !Task.isCancelled {
+            handle(.probe(host?.neighbors(port: configuration.discoveryPort) ?? []))
+            await loop.sleep(for: .seconds(1))
         }
     }
 
-    /// The link with the addresses at which this node can be dialed from near.
-    private func link(_ link: InviteLink) -> InviteLink {
-        InviteLink(
-            secret: link.secret,
-            isSingleUse: link.isSingleUse,
-            inviter: link.inviter,
-            addresses: localAddresses.map { $0.with(port: port) }
+    /// Adds the addresses at which this node can be dialed.
+    private func describe(_ invite: OpenInvite) -> Invite {
+        let link: InviteLink = InviteLink(
+            secret: invite.link.secret,
+            isSingleUse: invite.link.isSingleUse,
+            inviter: invite.link.inviter,
+            addresses: host?.advertised(port: port)
+                ?? [socket.simulatedAddress ?? SocketAddress(127, 0, 0, 1, port: port)]
+        )
+        return Invite(
+            code: invite.code.text,
+            link: link.text,
+            slot: Int(invite.code.slot),
+            lifetime: invite.expires - loop.turnInstant,
+            uses: invite.usesLeft
         )
     }
 
@@ -125,8 +140,21 @@ extension Node {
 
     package var storeFailure: String? { storage.failure }
 
+    /// Waits until the room is stored, and tries again if that failed.
+    package func finishSaving() async {
+        await storage.saving?.value
+        guard storage.failure != nil, let record = storage.record else { return }
+        storage.save(record, name: currentRoomName)
+        await storage.saving?.value
+    }
+
     /// Whether nobody else was ever in this room, as far as this node knows.
     package var wasAlwaysAlone: Bool { storage.record?.addresses.isEmpty ?? true }
+
+    /// Whether a room is stored that has had other members.
+    package func hasSharedRoom() throws(HuddleError) -> Bool {
+        try storage.load()?.addresses.isEmpty == false
+    }
 
     /// The name of the room that the next start can resume, if a readable one is stored.
     package func roomToResume() async -> String? {

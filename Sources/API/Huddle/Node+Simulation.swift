@@ -55,7 +55,7 @@ extension Node {
     /// A datagram came from the simulated network.
     package func receive(_ datagram: RawSpan, from sender: SocketAddress) {
         guard !timers.isEmpty else { return }
-        take(datagram, from: sender, isDiscovery: false, now: loop.turnInstant)
+        take(datagram, on: NetworkPath(sender), isDiscovery: false, now: loop.turnInstant)
     }
 
     /// What is under way; `digests` asks for the state's digest too, which takes a moment.

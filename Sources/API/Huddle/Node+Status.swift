@@ -3,6 +3,7 @@ package import MeshEngine
 package import MeshFaults
 import MeshNet
 import MeshSession
+import MeshTransport
 package import MeshWire
 
 // What status reports and experiments ask of a running node.
@@ -15,13 +16,21 @@ extension Node {
     package var now: Instant { loop.turnInstant }
 
     /// The open invitations' slots, sorted.
-    package var openSlots: [UInt8] { invites.keys.sorted() }
+    package var openSlots: [UInt8] { engine.invites.map(\.code.slot).sorted() }
+
+    /// The changes of this node's connections from now on.
+    package func connectionChanges() -> MailboxSequence<(NodeID, PeerChange)> {
+        peerChanges.subscribe()
+    }
 
     /// The name that a node shows in the room; empty if it shows none.
     package func name(of node: NodeID) -> String {
         let member = engine.room?.members.first { $0.process.nodeID == node }
         return member.map { shown($0.process).profile.name } ?? ""
     }
+
+    /// The smallest socket buffer that the kernel granted.
+    package var bufferBytes: Int? { socket.sockets.map(\.bufferBytes).min() }
 
     /// The room's name.
     package var nameOfRoom: String { currentRoomName }

@@ -45,6 +45,8 @@ public actor Node {
     var outlets = Outlets()
     var socket: FaultySocket
     let discovery: DiscoverySockets?
+    var host: HostNetwork?
+    var monitor: InterfaceMonitor?
     var received: ReceiveBatch
     var isDirty = true
     var registrations: [LoopRegistration] = []
@@ -59,7 +61,7 @@ public actor Node {
     var phase = RoomPhase.none
     /// The way into a room that is under way.
     var entering: (request: RequestID, kind: RoomEntry)?
-    var isStopped = false
+    package private(set) var isStopped = false
     var limiters: (journal: RateLimiter, state: RateLimiter, profile: RateLimiter) = (
         RateLimiter(CommandType.journalPace), RateLimiter(CommandType.statePace),
         RateLimiter(CommandType.profilePace)
@@ -77,7 +79,7 @@ public actor Node {
     package nonisolated let notices: NoticeRouter = NoticeRouter()
     var addresses: [NodeID: [SocketAddress]] = [:]
     var networks = NearbyNetworks()
-    var invites: [UInt8: OpenInvite] = [:]
+    let peerChanges: Broadcast<(NodeID, PeerChange)> = Broadcast(capacity: 1024)
 
     /// The clock that the room shares, beside this node's own (`Playback/`).
     nonisolated let sharedClock = Mutex<ClockMap?>(nil)
@@ -99,6 +101,7 @@ public actor Node {
         engine = parts.engine
         socket = parts.socket
         discovery = parts.discovery
+        host = parts.host
         storage = RoomStorage(parts.store, folder: parts.configuration.places.rooms)
         lock = parts.lock
         secrets = parts.secrets
@@ -153,8 +156,14 @@ public actor Node {
     /// Throws `roomFile` if the file is there and cannot be used. Alone, the node goes on alone, and
     /// both become one room when they meet; a room that follows the majority is suspended till then.
     public func resumeRoom() async throws(HuddleError) -> Room? {
+        try await resumeRoom(at: [])
+    }
+
+    /// The same, with further addresses at which members may be.
+    package func resumeRoom(at addresses: [SocketAddress]) async throws(HuddleError) -> Room? {
         try requireNoRoom()
         guard let record = try storage.load() else { return nil }
+        if !addresses.isEmpty { dial(addresses) }
         return try await resume(record)
     }
 
@@ -176,11 +185,13 @@ public actor Node {
         if case .joined = phase { throw .busy }
         // Its name comes with its state.
         if case .connecting = phase {} else { roomName = "" }
-        switch await enter(.joining, { .join($0, invitation.target) }) {
+        let search: Task<Void, Never> = Task { await probeNeighbors() }
+        defer { search.cancel() }
+        switch await enter(.joining, { .join($0, invitation.target, at: invitation.addresses) }) {
         case .joined?: return Room(node: self, name: currentRoomName)
         case .joinFailed(_, .notFound)?:
             // Whoever named an address wants to hear of that address.
-            guard case .code(_, let address?) = invitation.target else { throw .notFound }
+            guard let address = invitation.addresses.first else { throw .notFound }
             throw .unreachable(address: address)
         case .joinFailed(_, let failure)?: throw JoinError(failure)
         default: throw .cancelled
@@ -208,7 +219,7 @@ public actor Node {
                 after: .leaveRoom(request)
             )
         }
-        await storage.saving?.value
+        await finishSaving()
         stopDriving()
         // Another node may run with this identity now, in this process or another.
         lock = nil

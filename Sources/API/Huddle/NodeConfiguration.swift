@@ -26,10 +26,14 @@ public struct NodeConfiguration: Sendable {
     public var personKeyFile: String?
     /// Where the node keeps its files.
     public var places: Places
-    /// The UDP port of the data socket; 0, the default, takes any free one.
+    /// The UDP port of the data socket.
+    ///
+    /// 0, the default, takes the node's previous port, else one from 18518 to 18525, else any free one.
     public var port: UInt16 = 0
     /// Which networks the node uses.
     public var reach: Reach = .everywhere
+    /// The names of the interfaces to use besides loopback; `nil`, the default, uses all.
+    public var interfaces: Set<String>?
     /// Whether beacons are sent and heard; without them members are found by address alone.
     public var isDiscovering = true
     /// The UDP port of discovery, 18517 (`10-security.md` §8); all nodes that want to meet share it.
@@ -45,6 +49,8 @@ public struct NodeConfiguration: Sendable {
     public var faultSeed: UInt64 = 1
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
+    /// Whether peers are told this host's addresses, so that they can try other paths.
+    package var advertisesAddresses: Bool = true
     /// The 32 bytes from which a node without a key file derives its identity; `nil` for a new one.
     package var identitySeed: [UInt8]?
     /// Adapts the engine's limits and times; for tests and experiments.

@@ -13,6 +13,8 @@ struct NodeParts: ~Copyable {
     let engine: Engine
     let socket: FaultySocket
     let discovery: DiscoverySockets?
+    /// `nil` for a node that does not leave its machine or simulation.
+    let host: HostNetwork?
     let store: RoomStore?
     let lock: InstanceLock?
     let secrets: any SecretSource
@@ -58,6 +60,7 @@ struct NodeParts: ~Copyable {
         )
         self.secrets = secrets
         discovery = Self.discovery(configuration)
+        host = configuration.reach == .loopback ? nil : HostNetwork(names: configuration.interfaces)
         store = isEphemeral ? nil : RoomStore(path: configuration.places.rooms)
         self.lock = lock
     }
@@ -89,6 +92,7 @@ struct NodeParts: ~Copyable {
             conditions: configuration.faults ?? LinkConditions()
         )
         discovery = nil
+        host = nil
         store = nil
         lock = nil
         self.secrets = secrets.fork()
@@ -123,11 +127,28 @@ struct NodeParts: ~Copyable {
     }
 
     private static func port(_ configuration: NodeConfiguration) throws(HuddleError) -> DataPort {
+        let isLocal: Bool = configuration.reach == .loopback
+        let path: String = configuration.places.state + (isLocal ? "/loopback-port" : "/port")
+        let file: PortFile? = configuration.isEphemeral ? nil : PortFile(path: path)
+        let previous: UInt16? = file?.load()
+        // Programs count down, so that they leave the first port to `huddle up`.
+        let defaults: [UInt16] =
+            isLocal ? [] : file == nil ? HostNetwork.ports.reversed() : Array(HostNetwork.ports)
+        let preferred: [UInt16] =
+            configuration.port == 0 ? [previous].compactMap(\.self) + defaults : []
+        let scope: DataPort.Scope = isLocal ? .loopback : .everywhere
         do {
-            return try DataPort(
-                port: configuration.port,
-                scope: configuration.reach == .loopback ? .loopback : .everywhere
-            )
+            var opened: DataPort?
+            for number in preferred where opened == nil {
+                opened = try? DataPort(port: number, scope: scope)
+            }
+            let port: DataPort =
+                if let opened { opened } else {
+                    try DataPort(port: configuration.port, scope: scope)
+                }
+            // A disk that refuses this also refuses the room, and that failure is reported.
+            if previous == nil || configuration.port != 0 { try? file?.save(port.port) }
+            return port
         } catch {
             guard error.isAddressInUse else {
                 throw HuddleError(
@@ -138,7 +159,7 @@ struct NodeParts: ~Copyable {
             throw HuddleError(
                 .portInUse,
                 "UDP port \(configuration.port) is in use by another process",
-                hint: "choose another port with --port, or omit --port to use any free port"
+                hint: "choose another port with --port, or omit --port to use a free port"
             )
         }
     }
@@ -147,6 +168,7 @@ struct NodeParts: ~Copyable {
     private static func discovery(_ configuration: NodeConfiguration) -> DiscoverySockets? {
         guard configuration.isDiscovering else { return nil }
         var options = DiscoverySockets.Options(port: configuration.discoveryPort)
+        options.interfaceNames = configuration.interfaces?.union(["lo"])
         if configuration.reach == .loopback {
             options.interfaceNames = ["lo"]
             options.families = [.ipv4]

@@ -59,10 +59,31 @@ public struct Room: Sendable {
 
     /// Opens an invitation for one guest.
     ///
-    /// Throws `tooManyInvites` above four. It ends when used, after ten minutes, or after five wrong
+    /// Throws `tooManyInvites` above 64. It ends when used, after ten minutes, or after five wrong
     /// guesses.
     public func invite() async throws(HuddleError) -> Invite {
-        try await node.invite()
+        try await node.invite(uses: 1, lifetime: nil)
+    }
+
+    /// Opens an invitation for 1 to 1,000 guests that lasts from 1 s to 30 days.
+    ///
+    /// Five wrong guesses still close it, and it ends when this node stops.
+    public func invite(
+        uses: Int,
+        lifetime: Duration = .seconds(600)
+    ) async throws(HuddleError) -> Invite {
+        try await node.invite(uses: uses, lifetime: lifetime)
+    }
+
+    /// This node's open invitations, oldest first, with their remaining uses and time.
+    public var invites: [Invite] {
+        get async { await node.invites }
+    }
+
+    /// Closes one invitation, if it is still open.
+    public func close(_ invite: Invite) async {
+        guard await node.invites.contains(where: { $0.code == invite.code }) else { return }
+        await node.closeInvites(slot: invite.slot)
     }
 
     /// Closes every open invitation.

@@ -1,6 +1,8 @@
+import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshStore
 
 /// Where the node's control socket is, and whether a node listens there.
 enum ControlSocketPath {
@@ -36,7 +38,30 @@ enum ControlSocketPath {
 extension Invocation {
     /// A connection to the node that this invocation speaks of.
     func connect() throws(Failure) -> ControlClient {
-        try ControlClient(path: ControlSocketPath.path(self), checkInterruption: Signals.check)
+        let path: String = try ControlSocketPath.path(self)
+        do {
+            return try ControlClient(path: path, checkInterruption: Signals.check)
+        } catch {
+            guard error.code == "notRunning", let places = Places.ofUser,
+                path == places.controlSocket,
+                let process = InstanceLock.holder(keyFile: places.keyFile)
+            else { throw error }
+            // A node restores its socket within a second, if the runtime folder exists.
+            for _ in 0..<15 {
+                usleep(100_000)
+                if let client = try? ControlClient(path: path, checkInterruption: Signals.check) {
+                    return client
+                }
+            }
+            throw Failure(
+                "notRunning",
+                "the node runs as process \(process), but there is no control socket at \(path)",
+                hint:
+                    "if the runtime folder was deleted, create it again; otherwise run 'kill \(process)'",
+                exit: ExitCode.unreachable,
+                details: ["pid": .integer(Int64(process))]
+            )
+        }
     }
 
     /// Sends one request to the node.

@@ -57,6 +57,19 @@ package func openForReading(_ path: String) -> Int32? {
     return descriptor < 0 ? nil : descriptor
 }
 
+/// If stderr is the file at `path` and has outgrown `limit`, renames it to `PATH.1` and starts a new one.
+func rotateErrorFile(_ path: String, above limit: Int) {
+    var (own, named): (stat, stat) = (stat(), stat())
+    guard unsafe fstat(2, &own) == 0, own.st_size >= limit, unsafe stat(path, &named) == 0,
+        (own.st_dev, own.st_ino) == (named.st_dev, named.st_ino),
+        unsafe rename(path, path + ".1") == 0
+    else { return }
+    let new: Int32 = unsafe open(path, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0o600)
+    guard new >= 0 else { return }
+    dup2(new, 2)
+    close(new)
+}
+
 /// A pipe, reading end first, that no child inherits by accident.
 package func makePipe() throws(Failure) -> (reading: Int32, writing: Int32) {
     var ends: [Int32] = [0, 0]

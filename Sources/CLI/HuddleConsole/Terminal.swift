@@ -36,18 +36,26 @@ package enum Terminal {
     /// Whether stderr is a node's log, read by nobody now and by somebody later.
     private static let isLogFile = Atomic(false)
 
+    private static let logFile: Mutex<String?> = Mutex(nil)
+
     /// Whether ``log(_:)`` writes into a node's log.
     package static var isLog: Bool { isLogFile.load(ordering: .relaxed) }
 
     /// Begins every further line of ``log(_:)`` with the time.
-    package static func stampLog() {
+    ///
+    /// If stderr is `file`, it is rotated at 1 MiB, and one older file is kept.
+    package static func stampLog(file: String?) {
+        logFile.withLock { $0 = file }
         isLogFile.store(true, ordering: .relaxed)
     }
 
     /// Writes a line to stderr at once; into a node's log with the time before it (ISO 8601, UTC).
     package static func log(_ line: String) {
         let stamp = isLogFile.load(ordering: .relaxed) ? "\(timestamp(Date())) " : ""
-        writeAll("\(stamp)\(line)\n".utf8, to: 2)
+        logFile.withLock { file in
+            if let file { rotateErrorFile(file, above: 1 << 20) }
+            writeAll("\(stamp)\(line)\n".utf8, to: 2)
+        }
     }
 }
 

@@ -165,8 +165,14 @@ extension ControlServer {
         for await update in updates {
             switch update {
             case .inviteUsed(let slot, let guest):
-                let name = shown(await node.name(of: guest), guest)
-                publish("invites", .inviteUsed, InviteEvent(slot: slot, name: name))
+                watch { server in
+                    // A guest's name follows its admission.
+                    for _ in 0..<40 where await server.node.name(of: guest).isEmpty {
+                        try? await Task.sleep(for: .milliseconds(50))
+                    }
+                    let name: String = server.shown(await server.node.name(of: guest), guest)
+                    server.publish("invites", .inviteUsed, InviteEvent(slot: slot, name: name))
+                }
             case .inviteBurned(let slot, let reason):
                 publish("invites", .inviteBurned, InviteEvent(slot: slot, reason: reason))
             case .view(let view): await publishView(view)

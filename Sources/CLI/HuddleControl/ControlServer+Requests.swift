@@ -16,11 +16,19 @@ extension ControlServer {
             try await subscribe(connection, to: topic, session: session, key: key)
         case .createRoom(let name):
             return EnteredRoom(room: try await node.createRoom(named: name).name)
-        case .joinRoom(let target, let address): return try await joinRoom(target, at: address)
+        case .joinRoom(let target, let address, let more):
+            return try await joinRoom(
+                target,
+                at: parse([address].compactMap(\.self) + (more ?? []))
+            )
+        case .dialMembers(let addresses): return try await dialMembers(at: parse(addresses))
         case .adoptPrimary: return try await adoptPrimary()
         case .leaveRoom: return try await leaveRoom()
-        case .openInvite: return try await openInvite()
-        case .closeInvites: await node.closeInvites()
+        case .openInvite(let uses, let seconds):
+            let lifetime: Duration = .seconds(seconds ?? 600)
+            return try await describe(requireRoom().invite(uses: uses ?? 1, lifetime: lifetime))
+        case .listInvites: return InviteList(invites: await node.invites.map(describe))
+        case .closeInvites(let slot): await node.closeInvites(slot: slot)
         case .setFault(let cut, let to, let conditions, let direction, let duration):
             return try await setFault(
                 conditions,
@@ -89,6 +97,7 @@ extension ControlServer {
 
     private func down() async -> Shutdown {
         // The room that the next 'up' goes back to, which need not be one that this node is in.
+        await node.finishSaving()
         let room = await node.roomToResume()
         let isLost = await holdsValuesAlone()
         onDown()

@@ -4,20 +4,45 @@ import MeshWire
 
 // Into a room, its invitations, and out of it.
 extension ControlServer {
-    func joinRoom(_ text: String, at address: String?) async throws -> EnteredRoom {
-        var near: SocketAddress?
-        if let address {
-            near = SocketAddress(address)
-            guard near != nil else {
-                throw ControlFailure(
-                    "mistyped",
-                    "'\(address)' is not a valid address; use the form 192.168.1.20:41002 "
-                        + "or [fe80::1%2]:41002",
-                    exit: 2
-                )
-            }
+    func parse(_ addresses: [String]) throws(ControlFailure) -> [SocketAddress] {
+        try addresses.prefix(64).map { text throws(ControlFailure) in
+            if let address = SocketAddress(text), address.relayed == nil { return address }
+            throw ControlFailure(
+                "mistyped",
+                "'\(text)' is not a valid address; use the form 192.168.1.20:41002 "
+                    + "or [fe80::1%2]:41002",
+                exit: 2
+            )
         }
-        let invitation = try Invitation(text, near: near)
+    }
+
+    /// Waits until a member answers at one of the addresses and is in this node's view.
+    func dialMembers(at addresses: [SocketAddress]) async throws -> EnteredRoom {
+        let room: Room = try await requireRoom()
+        await node.dial(addresses)
+        for _ in 0..<200 {
+            let found: [NodeID] = await node.peers(at: addresses)
+            if await room.view?.members.contains(where: found.contains) == true {
+                return await describe(room)
+            }
+            try await Task.sleep(for: .milliseconds(50))
+        }
+        throw addresses.first.map(JoinError.unreachable) ?? .notFound
+    }
+
+    private func describe(_ room: Room) async -> EnteredRoom {
+        let others = await room.members.filter { !$0.isLocal && $0.isPresent }
+        await node.finishSaving()
+        return await EnteredRoom(
+            room: room.name,
+            members: others.map { shown($0.name, $0.node) },
+            storeFailure: node.storeFailure
+        )
+    }
+
+    func joinRoom(_ text: String, at addresses: [SocketAddress]) async throws -> EnteredRoom {
+        var invitation: Invitation = try Invitation(text)
+        invitation.addresses = addresses
         let unused = await leaveUnusedRoom()
         let room: Room
         do throws(JoinError) {
@@ -30,8 +55,7 @@ extension ControlServer {
             }
             throw error
         }
-        let others = await room.members.filter { !$0.isLocal && $0.isPresent }
-        return EnteredRoom(room: room.name, members: others.map { shown($0.name, $0.node) })
+        return await describe(room)
     }
 
     /// Leaves the room that `huddle up` made by itself and nobody used, so that a guest need not; its name.
@@ -39,14 +63,17 @@ extension ControlServer {
     /// A room that somebody ever entered, that has an open invitation, or that holds a value, is
     /// never left unasked.
     private func leaveUnusedRoom() async -> String? {
-        guard let made = unusedRoom, let room = await node.room, room.name == made,
-            await room.view?.epoch.counter == 1, await node.status.openInvites == 0
-        else { return nil }
-        for session in await room.sessions where await !session.values.all.isEmpty { return nil }
         // A failure to leave shows at once, as `alreadyInRoom`.
-        guard (try? await room.leave()) != nil else { return nil }
-        unusedRoom = nil
-        return made
+        guard await isRoomUnused(), (try? await node.room?.leave()) != nil else { return nil }
+        return unusedRoom.take()
+    }
+
+    func isRoomUnused() async -> Bool {
+        guard let room = await node.room, room.name == unusedRoom,
+            await room.view?.epoch.counter == 1, await node.status.openInvites == 0
+        else { return false }
+        for session in await room.sessions where await !session.values.all.isEmpty { return false }
+        return true
     }
 
     func adoptPrimary() async throws -> Adoption {
@@ -73,13 +100,14 @@ extension ControlServer {
         return LeftRoom(room: entry == .joining ? nil : name, stopped: entry?.rawValue)
     }
 
-    func openInvite() async throws -> InviteInfo {
-        let invite = try await requireRoom().invite()
-        return InviteInfo(
+    func describe(_ invite: Invite) -> InviteInfo {
+        InviteInfo(
             code: invite.code,
             link: invite.link,
             slot: invite.slot,
-            secondsLeft: invite.lifetime.components.seconds
+            secondsLeft: invite.lifetime.components.seconds,
+            usesLeft: invite.uses,
+            interfaces: node.configuration.interfaces?.sorted()
         )
     }
 }

@@ -22,7 +22,10 @@ extension ControlServer {
                 pid: ProcessInfo.processInfo.processIdentifier,
                 version: version,
                 protocolVersion: Int(MessageType.version),
-                uptime: (SystemClock.now() - started).components.seconds
+                uptime: (SystemClock.now() - started).components.seconds,
+                isLoopback: node.configuration.reach == .loopback,
+                interfaces: node.configuration.interfaces?.sorted(),
+                bufferBytes: node.bufferBytes
             ),
             room: room(status),
             sessions: sessions(),
@@ -30,7 +33,10 @@ extension ControlServer {
             incompatible: incompatible.isEmpty ? nil : incompatible,
             faults: node.withFaults(\.entries.isEmpty) ? nil : listFaults(),
             storeFailure: node.storeFailure,
-            messages: node.messageStatistics
+            messages: node.messageStatistics,
+            isCloned: status.replacedAt.flatMap {
+                status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
+            }
         )
     }
 
@@ -72,7 +78,8 @@ extension ControlServer {
             viewSize: view?.members.count,
             applied: status.applied?.description,
             state: node.stateDigest.map { hexadecimal($0.bytes) },
-            members: members
+            members: members,
+            isUnused: isRoomUnused() ? true : nil
         )
     }
 
@@ -83,7 +90,7 @@ extension ControlServer {
         case .removed: "the room removed this node"
         case .full: "the room is full"
         case .duplicateIdentity:
-            "another machine uses this node's identity: its key file was copied"
+            "another machine uses this node's identity: \(RoomLog.cloneAdvice)"
         }
     }
 
@@ -143,7 +150,8 @@ extension ControlServer {
                 isPresent: member.isPresent,
                 state: state,
                 via: via,
-                address: link?.address.description,
+                address: link?.address?.description,
+                isDiscovered: link?.isDiscovered,
                 silentMilliseconds: milliseconds(silence),
                 rttMilliseconds: milliseconds(figures?.recentRoundTrip),
                 rttMinimumMilliseconds: milliseconds(figures?.roundTripMinimum),

@@ -9,7 +9,7 @@ import MeshWire
 package actor ControlServer {
     let node: Node
     nonisolated let loop: EventLoop
-    private let listener: UnixListener
+    private var listener: UnixListener
     private var registration: LoopRegistration?
     private var connections: [Int: ControlConnection] = [:]
     private var nextConnection = 1
@@ -65,6 +65,26 @@ package actor ControlServer {
 
     /// Begins to accept.
     package func start() throws(ControlFailure) {
+        try listen()
+        watch { await $0.followRoom() }
+        watch { await $0.followNotices() }
+        watch { await $0.probes.run() }
+        watch { await $0.repair() }
+    }
+
+    /// Restores a control socket that was deleted, and a room record that could not be written.
+    private func repair() async {
+        while (try? await Task.sleep(for: .seconds(1))) != nil {
+            if !listener.isReachable, let new = try? UnixListener(path: listener.path) {
+                if let registration { loop.remove(registration) }
+                listener = new
+                try? listen()
+            }
+            if await node.storeFailure != nil { await node.finishSaving() }
+        }
+    }
+
+    private func listen() throws(ControlFailure) {
         do {
             registration = try loop.register(listener.descriptor) { [weak self] _ in
                 guard let self else { return }
@@ -73,9 +93,6 @@ package actor ControlServer {
         } catch {
             throw ControlFailure("system", "cannot monitor the control socket: \(error)")
         }
-        watch { await $0.followRoom() }
-        watch { await $0.followNotices() }
-        watch { await $0.probes.run() }
     }
 
     /// Closes everything and removes the socket's file.

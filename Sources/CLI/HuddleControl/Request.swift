@@ -8,8 +8,11 @@ package enum Request: Codable, Sendable {
     case status, peers, sessions, down
     case subscribe(topic: String, session: String? = nil, key: String? = nil)
     case createRoom(name: String)
-    case joinRoom(target: String, at: String? = nil)
-    case adoptPrimary, leaveRoom, openInvite, closeInvites, listFaults, listNotices
+    case joinRoom(target: String, at: String? = nil, addresses: [String]? = nil)
+    case dialMembers(addresses: [String])
+    case openInvite(uses: Int? = nil, seconds: Int? = nil)
+    case closeInvites(slot: Int? = nil)
+    case adoptPrimary, leaveRoom, listInvites, listFaults, listNotices
     case setFault(
         cut: [String]?,
         to: [String]? = nil,
@@ -65,6 +68,8 @@ package enum Request: Codable, Sendable {
         case joinRoom = "room.join"
         case adoptPrimary = "room.adopt"
         case leaveRoom = "room.leave"
+        case dialMembers = "room.dial"
+        case listInvites = "invite.list"
         case openInvite = "invite.open"
         case closeInvites = "invite.close"
         case setFault = "fault.set"
@@ -114,7 +119,7 @@ package enum Request: Codable, Sendable {
             let isString: Bool = type == String.self && context.codingPath.count == 2
             let other: String =
                 key == "plan"
-                ? "a probe plan" : key == "number" ? "a number" : "an array of strings"
+                ? "a probe plan" : type == Int.self ? "a number" : "an array of strings"
             let expected: String =
                 type == Bool.self ? "true or false" : isString ? "a string" : other
             throw ControlFailure.request("'\(key)' of '\(op)' must be \(expected)")

@@ -4,6 +4,7 @@ package struct PeerList: Codable, Sendable { package let peers: [PeerInfo] }
 package struct SessionList: Codable, Sendable { package let sessions: [SessionInfo] }
 package struct ValueList: Codable, Sendable { package let values: [ValueInfo] }
 package struct NoticeList: Codable, Sendable { package let notices: [NoticeInfo] }
+package struct InviteList: Codable, Sendable { package let invites: [InviteInfo] }
 package struct Adoption: Codable, Sendable { package let wasPrimary: Bool }
 
 /// The response to `down`.
@@ -17,6 +18,8 @@ package struct Shutdown: Codable, Sendable {
 package struct EnteredRoom: Codable, Sendable {
     package let room: String
     package var members: [String]?
+    /// Why the room could not be stored.
+    package var storeFailure: String?
 }
 
 /// The response to `room.leave`.
@@ -31,6 +34,9 @@ package struct InviteInfo: Codable, Sendable {
     package let link: String
     package let slot: Int
     package let secondsLeft: Int64
+    package var usesLeft: Int?
+    /// The interfaces that the node is restricted to.
+    package var interfaces: [String]?
 }
 
 /// The response to `keys.verify`.

@@ -11,6 +11,11 @@ package struct Status: Codable, Sendable {
         package var protocolVersion: Int?
         /// In seconds.
         package let uptime: Int64
+        package var isLoopback: Bool?
+        /// The interfaces that the node is restricted to.
+        package var interfaces: [String]?
+        /// The smallest socket buffer that the kernel granted.
+        package var bufferBytes: Int?
     }
 
     /// Outside a room, only `phase` and either `name` or `reason` are present.
@@ -30,6 +35,8 @@ package struct Status: Codable, Sendable {
         package var applied: String?
         package var state: String?
         package var members: [Member]?
+        /// Present if `huddle up` created the room, and a join may replace it.
+        package var isUnused: Bool?
     }
 
     package enum Phase: String, Codable, Sendable { case none, connecting, joined, left }
@@ -60,6 +67,23 @@ package struct Status: Codable, Sendable {
     package var faults: FaultList?
     package var storeFailure: String?
     package var messages: MessageStatistics?
+    /// Present if a peer has accepted another process with this node's identity in the last minute, or
+    /// before this node lost its room.
+    package var isCloned: Bool?
+
+    /// The conditions that need the user's attention.
+    package var warnings: [(message: String, fix: String)] {
+        (storeFailure.map { [Self.warning(storeFailure: $0)] } ?? [])
+            + (isCloned == true
+                ? [("another machine uses this node's identity", RoomLog.cloneAdvice)] : [])
+    }
+
+    package static func warning(storeFailure: String) -> (message: String, fix: String) {
+        (
+            "the room cannot be stored, so a restart may lose it: \(storeFailure)",
+            "free some disk space or correct the permissions; the node keeps trying"
+        )
+    }
 }
 
 /// An active session.
@@ -88,6 +112,8 @@ package struct PeerInfo: Codable, Sendable {
     package let state: String
     @Nullable package var via: String?
     @Nullable package var address: String?
+    /// Whether its multicast beacons arrive.
+    package var isDiscovered: Bool?
     package var silentMilliseconds: Double?
     package var rttMilliseconds: Double?
     package var rttMinimumMilliseconds: Double?

@@ -72,13 +72,20 @@ package struct InviteBeacon: Hashable, Sendable {
     }
 }
 
-/// A joiner asks inviters to bring their next multicast beacon forward.
+/// A joiner asks inviters for a beacon.
 package struct InviteProbe: Hashable, Sendable {
     package static let byteCount = 64
 
     package var nonce: ClientNonce
 
-    package init(nonce: ClientNonce) { self.nonce = nonce }
+    /// The joiner's data port, to which inviters reply; zero asks for multicast only.
+    package var port: UInt16
+    /// The slot of the joiner's code; `nil` for a link.
+    package var slot: UInt8?
+
+    package init(nonce: ClientNonce, port: UInt16 = 0, slot: UInt8? = nil) {
+        (self.nonce, self.port, self.slot) = (nonce, port, slot)
+    }
 
     /// Reads a datagram.
     package init(_ datagram: RawSpan) throws(WireError) {
@@ -92,7 +99,11 @@ package struct InviteProbe: Hashable, Sendable {
             guard try reader.read(UInt8.self) == 0 else { throw .reserved(at: offset) }
         }
         nonce = try reader.read()
-        for offset in 24..<64 {
+        port = try reader.read()
+        let code: UInt8 = try reader.read()
+        guard code <= 100 else { throw .invalid(at: 26) }
+        slot = code == 0 ? nil : code - 1
+        for offset in 27..<64 {
             guard try reader.read(UInt8.self) == 0 else { throw .reserved(at: offset) }
         }
     }
@@ -104,7 +115,9 @@ package struct InviteProbe: Hashable, Sendable {
         writer.write(MessageType.version)
         writer.write(repeatElement(UInt8(0), count: 6))
         writer.write(nonce)
-        writer.write(repeatElement(UInt8(0), count: 40))
+        writer.write(port)
+        writer.write(slot.map { $0 + 1 } ?? 0)
+        writer.write(repeatElement(UInt8(0), count: 37))
         return writer.bytes
     }
 }

@@ -4,33 +4,34 @@ package import MeshWire
 package struct InviteLink: Sendable {
     /// LS, 32 bytes.
     package let secret: Secret
-    /// Whether the link admits one node only.
-    package let isSingleUse: Bool
+    /// Whether the link admits one node only; `nil` if it does not say.
+    package let isSingleUse: Bool?
     /// The inviter; absent in room files.
     package let inviter: NodeID?
-    /// Where the inviter may be: up to four private, link-local or loopback addresses.
+    /// Where the inviter may be: the most promising first.
     package let addresses: [SocketAddress]
 
-    /// Addresses of a link at most.
+    /// Addresses of a link at most, in each of the fields `a` and `b`.
     package static let addressMaximum = 4
     /// Characters of a link at most.
     package static let characterMaximum = 1024
 
-    /// A link; of `addresses` the first four that are near are kept.
-    package init(secret: Secret, isSingleUse: Bool, inviter: NodeID?, addresses: [SocketAddress]) {
+    /// A link; of `addresses` those without a scope are kept, up to the limits.
+    package init(secret: Secret, isSingleUse: Bool?, inviter: NodeID?, addresses: [SocketAddress]) {
         precondition(secret.count == 32, "a link secret has 32 bytes")
         self.secret = secret
         self.isSingleUse = isSingleUse
         self.inviter = inviter
-        self.addresses = Array(
-            addresses.filter { $0.isNear && $0.scope == 0 }.prefix(Self.addressMaximum)
-        )
+        let usable: [SocketAddress] = addresses.filter { $0.scope == 0 }
+        self.addresses =
+            usable.filter(\.isNear).prefix(Self.addressMaximum)
+            + Array(usable.filter { !$0.isNear }.prefix(Self.addressMaximum))
     }
 
     /// The link that `text` spells, or nil if it is no link.
     ///
-    /// Fields stand in any order; unknown ones are ignored. A known field twice (but `a`), a version
-    /// other than 1, spare bits that are not zero, a far address or a fifth one: no link.
+    /// Fields stand in any order; unknown ones are ignored. A known field twice (but `a` and `b`), a version
+    /// other than 1, spare bits that are not zero, a far address in `a` or a fifth one: no link.
     package init?(_ text: some StringProtocol) {
         let prefix = "huddle:?"
         guard text.utf8.count <= Self.characterMaximum, text.hasPrefix(prefix) else { return nil }
@@ -58,9 +59,11 @@ package struct InviteLink: Sendable {
             case "f":
                 guard inviter == nil, let bytes = Base64URL.decode32(value) else { return nil }
                 inviter = NodeID(bytes)
-            case "a":
-                guard addresses.count < Self.addressMaximum, let address = SocketAddress(value),
-                    address.isNear, address.scope == 0, address.port != 0
+            case "a", "b":
+                // Versions that accept only near addresses ignore `b`.
+                guard let address = SocketAddress(value), address.isNear == (parts[0] == "a"),
+                    address.scope == 0, address.isUnicast,
+                    addresses.count(where: { $0.isNear == address.isNear }) < Self.addressMaximum
                 else { return nil }
                 addresses.append(address)
             default:
@@ -69,7 +72,7 @@ package struct InviteLink: Sendable {
         }
         guard version != nil, let secret else { return nil }
         self.secret = secret
-        self.isSingleUse = isSingleUse ?? true
+        self.isSingleUse = isSingleUse
         self.inviter = inviter
         self.addresses = addresses
     }
@@ -77,9 +80,9 @@ package struct InviteLink: Sendable {
     /// The link as text; a secret.
     package var text: String {
         var text = "huddle:?v=1&s=\(Base64URL.encode(secret.bytes.copied))"
-        text += "&u=\(isSingleUse ? 1 : 0)"
+        if let isSingleUse { text += "&u=\(isSingleUse ? 1 : 0)" }
         if let inviter { text += "&f=\(Base64URL.encode(inviter.bytes))" }
-        for address in addresses { text += "&a=\(address)" }
+        for address in addresses { text += "&\(address.isNear ? "a" : "b")=\(address)" }
         return text
     }
 }
@@ -87,20 +90,6 @@ package struct InviteLink: Sendable {
 extension InviteLink: CustomReflectable {
     /// Shows nothing.
     package var customMirror: Mirror { Mirror(self, children: []) }
-}
-
-extension SocketAddress {
-    /// Whether the address is private, link-local or loopback: never beyond the site.
-    package var isNear: Bool {
-        guard isIPv4 else {
-            let top = UInt16(truncatingIfNeeded: high >> 48)
-            // fc00::/7 (RFC 4193), fe80::/10 (RFC 4291), ::1
-            return top & 0xfe00 == 0xfc00 || top & 0xffc0 == 0xfe80 || isLoopback
-        }
-        // RFC 1918, RFC 3927, 127.0.0.0/8
-        return ipv4 >> 24 == 10 || ipv4 >> 20 == 0xac1 || ipv4 >> 16 == 0xc0a8
-            || ipv4 >> 16 == 0xa9fe || isLoopback
-    }
 }
 
 /// base64url without padding (RFC 4648 §5), for values of 32 bytes.

@@ -16,12 +16,18 @@ package enum Command: Sendable {
     /// rooms of all who did meet as one when they find each other. In a room that follows the
     /// majority it takes no writes until enough of the others are in reach, or ``adoptPrimary``.
     case resumeRoom(RequestID, RoomRecord)
-    /// Open an invitation for one guest. Answered by `inviteOpened` or `inviteRefused`.
-    case openInvite(RequestID)
-    /// Close every open invitation; they are answered no more.
-    case closeInvites
+    /// Open an invitation for `uses` guests. Answered by `inviteOpened` or `inviteRefused`.
+    case openInvite(RequestID, uses: Int = 1, lifetime: Duration? = nil)
+    /// Close the invitation in `slot`, or else all.
+    case closeInvites(slot: UInt8? = nil)
+    /// Look for members of the room at these addresses.
+    case dial([SocketAddress])
+    /// Ask these discovery ports for invitations, unless an inviter has answered already.
+    case probe([SocketAddress])
     /// Become a member of somebody's room. Answered by `joined` or `joinFailed`.
-    case join(RequestID, JoinTarget)
+    ///
+    /// `at` are further addresses to try.
+    case join(RequestID, JoinTarget, at: [SocketAddress] = [])
     /// Leave the room gracefully: hand over, say so, forget the keys. Answered by `left`.
     case leaveRoom(RequestID)
     /// A person says that the component in reach is the room's primary one from now on.
@@ -38,8 +44,8 @@ package enum Command: Sendable {
     case attachment(AttachmentCommand)
     /// Sends raw bytes on the attachment channel, so that a simulation can load a link.
     case backgroundLoad([UInt8], to: NodeID)
-    /// An interface came, went or changed its address, or the machine woke up.
-    case networkChanged
+    /// The host's addresses changed; `own` are for peers, and `lost` are the IP addresses that are gone.
+    case networkChanged(own: [SocketAddress], lost: [SocketAddress])
 }
 
 /// Where somebody who invites can be found.

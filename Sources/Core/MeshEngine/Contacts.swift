@@ -15,13 +15,15 @@ struct Contacts: Sendable {
         var failures = 0
         /// How many more dials are worth making; a hint's are few, a member's without number.
         var dialsLeft: Int
+        /// Whether only beacons name the address, so that the amplification limit applies.
+        var isLimited: Bool
     }
 
     /// The contacts, newest hint last.
     private(set) var entries: [Contact] = []
 
     /// Addresses remembered at once; the oldest hint gives way.
-    static let limit = 256
+    static let limit = 640
     /// Dials started in one look.
     static let burst = 16
 
@@ -30,6 +32,7 @@ struct Contacts: Sendable {
         _ address: SocketAddress,
         nodeID: NodeID?,
         isMember: Bool,
+        isLimited: Bool = false,
         delay: Duration = .zero,
         now: Instant
     ) {
@@ -37,6 +40,7 @@ struct Contacts: Sendable {
         if let index = entries.firstIndex(where: { $0.address == address }) {
             entries[index].nodeID = nodeID ?? entries[index].nodeID
             entries[index].dialsLeft = max(entries[index].dialsLeft, worth)
+            entries[index].isLimited = entries[index].isLimited && isLimited
             // A fresh sign of life ends the back-off, but not the spacing of a second.
             entries[index].due = min(entries[index].due, now + .seconds(1))
             return
@@ -46,8 +50,48 @@ struct Contacts: Sendable {
             entries.remove(at: victim)
         }
         entries.append(
-            Contact(address: address, nodeID: nodeID, due: now + delay, dialsLeft: worth)
+            Contact(
+                address: address,
+                nodeID: nodeID,
+                due: now + delay,
+                dialsLeft: worth,
+                isLimited: isLimited
+            )
         )
+    }
+
+    /// Notes the entries of a member's directory.
+    ///
+    /// A node's addresses start 250 ms apart (RFC 8305), and the path through that member after a second.
+    mutating func note(
+        _ listed: [DirectoryMessage.Entry],
+        from member: NodeID,
+        at source: SocketAddress,
+        now: Instant
+    ) {
+        for (index, entry) in listed.enumerated() {
+            let rank: Int = listed[..<index].count { $0.nodeID == entry.nodeID }
+            if let address = entry.address.interpreted(from: source) {
+                note(
+                    address,
+                    nodeID: entry.nodeID,
+                    isMember: false,
+                    delay: .milliseconds(250) * rank,
+                    now: now
+                )
+            }
+            guard rank == 0, source.relayed == nil else { continue }
+            let relayed: SocketAddress = SocketAddress(
+                relay: member.words.0,
+                peer: entry.nodeID.words.0
+            )
+            note(relayed, nodeID: entry.nodeID, isMember: false, delay: .seconds(1), now: now)
+        }
+    }
+
+    /// Ends every back-off.
+    mutating func hurry(now: Instant) {
+        for index in entries.indices { (entries[index].due, entries[index].failures) = (now, 0) }
     }
 
     /// The contacts to dial now; each becomes due again later, with a growing distance.
@@ -66,7 +110,9 @@ struct Contacts: Sendable {
             due.append(entries[index])
             entries[index].failures += 1
             if entries[index].dialsLeft != .max { entries[index].dialsLeft -= 1 }
-            let wait = Duration.seconds(min(1 << min(entries[index].failures, 4), 10))
+            // A stored address may be long out of date, but a stateful firewall forgets it after 30 s.
+            let longest: Int = entries[index].nodeID == nil ? 25 : 10
+            let wait = Duration.seconds(min(1 << min(entries[index].failures, 5), longest))
             let jitter = generator.duration(in: .zero ... .milliseconds(250))
             entries[index].due = now + wait + jitter
         }

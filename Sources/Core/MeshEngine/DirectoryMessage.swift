@@ -2,11 +2,11 @@ package import MeshWire
 
 /// Where a member sees the others: CONTROL machine 3.
 ///
-/// Sent over each pair when it comes up and when the sender's own pairs change, so that a mesh forms
-/// where multicast does not pass. Addresses named by members are hints: the handshake decides.
+/// The reply to a ``Directory`` query, so that a mesh forms where multicast does not pass. Addresses named
+/// by members are hints: the handshake decides. The sender also offers to relay to each node that it lists.
 ///
 /// ```
-/// n v · n × ( NodeID 32 · address 16 · scope u32 · port u16 )
+/// n v · n × ( NodeID 32 · address 16 · port u16 )
 /// ```
 package struct DirectoryMessage: Hashable, Sendable {
     /// A node and an address it answered from.
@@ -25,7 +25,7 @@ package struct DirectoryMessage: Hashable, Sendable {
 
     /// The number of this machine in CONTROL frames.
     package static let machine: UInt8 = 3
-    /// Entries of 54 bytes that fit the 1,100 bytes of a control message.
+    /// Entries of 50 bytes that fit the 1,100 bytes of a control message.
     package static let entryLimit = 20
 
     package init(entries: [Entry]) {
@@ -38,29 +38,17 @@ package struct DirectoryMessage: Hashable, Sendable {
         entries = []
         for _ in 0..<count {
             let nodeID: NodeID = try reader.read()
-            let high: UInt64 = try reader.read()
-            let low: UInt64 = try reader.read()
-            let scope: UInt32 = try reader.read()
-            let port: UInt16 = try reader.read()
-            let address = SocketAddress(
-                high: high.byteSwapped,
-                low: low.byteSwapped,
-                scope: scope,
-                port: port
-            )
-            entries.append(Entry(nodeID: nodeID, address: address))
+            entries.append(Entry(nodeID: nodeID, address: try SocketAddress(reading: &reader)))
         }
         try reader.finish()
     }
 
     package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 8 + entries.count * 54)
+        var writer = ByteWriter(capacity: 8 + entries.count * 50)
         writer.writeCount(entries.count)
         for entry in entries {
             writer.write(entry.nodeID)
-            writer.write(entry.address.addressBytes)
-            writer.write(entry.address.scope)
-            writer.write(entry.address.port)
+            writer.write(entry.address.wireBytes)
         }
         return writer.bytes
     }

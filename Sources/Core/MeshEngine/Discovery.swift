@@ -10,6 +10,8 @@ struct Announcement: Sendable {
     var isSearching: Bool
     /// Whether members of the room are missing.
     var isEstranged: Bool
+    /// The slot of the code that this node is joining with.
+    var wantedSlot: UInt8?
 }
 
 /// What discovery heard: a hint where somebody is, nothing more.
@@ -41,6 +43,10 @@ struct Discovery: Sendable {
     private var nextInvite: Instant = .zero
     private var lastInvite: Instant?
     private var nextProbe: Instant = .zero
+    /// The slots that probes asked for last; their beacons go first.
+    private var requested: [UInt8] = []
+    private var replies: [(address: SocketAddress, invite: InviteAnnouncement)] = []
+    private var probeTargets: [SocketAddress] = []
     private var rate = SourceRate()
     private(set) var statistics = DiscoveryStatistics()
 
@@ -71,6 +77,8 @@ struct Discovery: Sendable {
     static let spacing: Duration = .milliseconds(500)
     static let invitePeriod: Duration = .seconds(1)
     static let probePeriod: Duration = .seconds(1)
+    /// Invite beacons that are multicast at a time.
+    private static let inviteBurst: Int = 4
 
     mutating func setRoom(_ secret: RoomSecret?, now: Instant) {
         key = secret.map(BeaconKey.init)
@@ -91,6 +99,9 @@ struct Discovery: Sendable {
         nextInvite = now
         nextProbe = now
     }
+
+    /// Sends a probe to each host from the data port, which opens a stateful firewall for the reply.
+    mutating func probe(_ hosts: [SocketAddress]) { probeTargets = hosts }
 
     /// How beacons of our room name `node`; zero outside a room.
     func reference(of node: NodeID) -> UInt64 {
@@ -118,17 +129,30 @@ struct Discovery: Sendable {
             nextBeacon = now + beaconPeriod(announcement, now: now)
         }
         if nextInvite <= now, !announcement.invites.isEmpty {
-            for invite in announcement.invites {
+            let wanted: [InviteAnnouncement] = announcement.invites.filter {
+                requested.contains($0.slot)
+            }
+            let others: [InviteAnnouncement] = announcement.invites.filter { !wanted.contains($0) }
+            for invite in (wanted + others).prefix(Self.inviteBurst) {
                 batch.append(inviteBeacon(invite), to: .discovery)
             }
             lastInvite = now
             nextInvite = now + jittered(Self.invitePeriod, percent: 10)
         }
         if announcement.isSearching, nextProbe <= now {
-            let probe = InviteProbe(nonce: secrets.identifier())
-            batch.append(probe.encode(), to: .discovery)
+            batch.append(probe(announcement), to: .discovery)
             nextProbe = now + jittered(Self.probePeriod, percent: 10)
         }
+        while let host = probeTargets.popLast() {
+            batch.append(probe(announcement), to: .address(host))
+        }
+        while let (address, invite) = replies.popLast() {
+            batch.append(inviteBeacon(invite), to: .discoveryReply(address))
+        }
+    }
+
+    private mutating func probe(_ announcement: Announcement) -> [UInt8] {
+        InviteProbe(nonce: secrets.identifier(), port: port, slot: announcement.wantedSlot).encode()
     }
 
     private mutating func beacon(_ key: BeaconKey, now: Instant) -> [UInt8] {
@@ -194,9 +218,12 @@ struct Discovery: Sendable {
             statistics.invites += 1
             return .invite(beacon, source.with(port: beacon.port))
         case .probe:
-            guard !announcement.invites.isEmpty, (try? InviteProbe(datagram)) != nil else {
-                return nil
-            }
+            guard let probe = try? InviteProbe(datagram),
+                let invite = announcement.invites.first(where: { probe.slot ?? $0.slot == $0.slot })
+            else { return nil }
+            requested =
+                requested.filter { $0 != invite.slot }.suffix(Self.inviteBurst - 1) + [invite.slot]
+            if probe.port != 0 { replies.append((source.with(port: probe.port), invite)) }
             nextInvite = min(nextInvite, max(now, (lastInvite ?? .zero) + Self.spacing))
             return nil
         case .hello, .retry, .first, .second, .third, .data, nil:

@@ -9,11 +9,16 @@ import MeshWire
 /// From the socket to the application.
 extension Engine {
     /// Takes a datagram; what is neither of a handshake nor sealed is discovery's.
-    mutating func receive(_ datagram: RawSpan, from source: SocketAddress, now: Instant) {
+    mutating func receive(
+        _ datagram: RawSpan,
+        from source: SocketAddress,
+        to local: SocketAddress?,
+        now: Instant
+    ) {
         guard let type = datagram.first else { return }
         if type != MessageType.data.rawValue { checkVersion(of: datagram, from: source, now: now) }
         guard type & 0xf0 == 0x20 else {
-            endpoint.receive(datagram, from: source, now: now)
+            endpoint.receive(datagram, from: source, to: local, now: now)
             return
         }
         if let hint = discovery.receive(
@@ -22,6 +27,7 @@ extension Engine {
             announcing: announcement,
             now: now
         ) {
+            endpoint.credit(datagram.byteCount, to: source)
             follow(hint, now: now)
         }
     }
@@ -58,6 +64,10 @@ extension Engine {
                 if membership.record?.addresses.isEmpty == true { recordAddresses() }
             case .disconnected(let peer, let incarnation, let reason):
                 disconnected(peer, incarnation: incarnation, reason: reason, now: now)
+            case .migrated(let peer, let path):
+                contacts.answered(path.remote, nodeID: peer, now: now)
+                upkeep.linksChanged(now: now)
+                events.append(.peer(peer, .migrated(path)))
             case .granted(let secret, let peer):
                 admitted(with: secret, by: peer, now: now)
             case .inviteUsed(let slot, let peer):
@@ -89,7 +99,13 @@ extension Engine {
         case .windowOpened(ContentLane.channel):
             attachments.windowOpened(peer, endpoint: &endpoint, now: now)
         default:
-            if case .quiet = event { events.append(.peer(peer, .quiet)) }
+            if case .quiet = event {
+                // Should the connection end, the peer is looked for at all its addresses.
+                for address in endpoint.addresses(of: peer) {
+                    contacts.note(address, nodeID: peer, isMember: true, now: now)
+                }
+                events.append(.peer(peer, .quiet))
+            }
             if case .heard = event { events.append(.peer(peer, .heard)) }
             messaging.receive(event, from: peer, endpoint: &endpoint, now: now)
         }
@@ -112,17 +128,13 @@ extension Engine {
         case DirectoryMessage.machine:
             // A malformed directory is a hint less; nothing depends on it.
             guard let message = try? DirectoryMessage(reading: bytes.raw) else { return }
-            for entry in message.entries where entry.nodeID != process.nodeID {
-                guard entry.address.isNear, self.link(entry.nodeID) == nil else { continue }
-                let delay = patience(towards: entry.nodeID)
-                contacts.note(
-                    entry.address,
-                    nodeID: entry.nodeID,
-                    isMember: false,
-                    delay: delay,
-                    now: now
-                )
+            guard let source = endpoint.address(of: peer) else { return }
+            let unknown: [DirectoryMessage.Entry] = message.entries.filter {
+                $0.nodeID != process.nodeID && self.link($0.nodeID) == nil
             }
+            contacts.note(unknown, from: peer, at: source, now: now)
+        case Directory.queryMachine:
+            try? Directory.reply(to: bytes.raw, from: peer, endpoint: &endpoint, now: now)
         case ClockMessage.machine:
             receiveClock(bytes, from: link.process, now: now)
         default:
@@ -153,7 +165,11 @@ extension Engine {
         case .contactWanted(let process):
             upkeep.wanted(process.nodeID)
         case .left(let reason):
-            leftRoom(reason == .kicked ? .removed : .leaving, now: now)
+            let isReplaced: Bool = replacedAt.map { now - $0 < Limits.grace } ?? false
+            leftRoom(
+                reason != .kicked ? .leaving : isReplaced ? .duplicateIdentity : .removed,
+                now: now
+            )
         case .refused(let refusal):
             refused(refusal, now: now)
         case .applied, .stateReplaced, .estranged, .linkShaky:

@@ -16,14 +16,23 @@ extension Engine {
             createRoom(name, policy, request: request, now: now)
         case .resumeRoom(let request, let record):
             resume(record, request: request, now: now)
-        case .join(let request, let target):
-            join(target, request: request, now: now)
+        case .join(let request, let target, let addresses):
+            join(target, at: addresses, request: request, now: now)
         case .leaveRoom(let request):
             leave(request: request, now: now)
-        case .openInvite(let request):
-            openInvite(request: request, now: now)
-        case .closeInvites:
-            endpoint.closeInvites(now: now)
+        case .openInvite(let request, let uses, let lifetime):
+            openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
+        case .closeInvites(let slot):
+            endpoint.closeInvites(slot: slot, now: now)
+        case .dial(let addresses):
+            for address in addresses {
+                contacts.note(address, nodeID: nil, isMember: false, now: now)
+            }
+        case .probe(let hosts):
+            guard case .searching(let attempt) = membership,
+                !attempt.dials.contains(where: { endpoint.isAnswered($0) })
+            else { return }
+            discovery.probe(hosts)
         case .adoptPrimary:
             consensus?.adoptPrimary(now: now)
         case .submit(let request, let command, let session, let level):
@@ -45,15 +54,27 @@ extension Engine {
         case .attachment(let command): attachments.handle(command, now: now)
         case .backgroundLoad(let bytes, let peer):
             attachments.perform(.send(peer, bytes, isPart: false), endpoint: &endpoint, now: now)
-        case .networkChanged:
+        case .networkChanged(let own, let lost):
+            endpoint.setAddresses(own, lost: lost, now: now)
+            contacts.hurry(now: now)
             discovery.hurry(now: now)
             playback.clock.restart(now: now)
         }
     }
 
-    private mutating func openInvite(request: RequestID, now: Instant) {
+    private mutating func openInvite(
+        request: RequestID,
+        uses: Int,
+        lifetime: Duration?,
+        now: Instant
+    ) {
         do {
-            events.append(.inviteOpened(request, try endpoint.openInvite(now: now)))
+            let invite: OpenInvite = try endpoint.openInvite(
+                uses: uses,
+                lifetime: lifetime,
+                now: now
+            )
+            events.append(.inviteOpened(request, invite))
             discovery.hurry(now: now)
         } catch {
             events.append(.inviteRefused(request, error))

@@ -30,13 +30,18 @@ extension Engine {
         guard isFree(request) else { return }
         enter(record, now: now)
         for address in record.addresses {
-            contacts.note(address, nodeID: nil, isMember: false, now: now)
+            contacts.note(address, nodeID: nil, isMember: true, now: now)
         }
         membership = .resuming(request, record, until: now + configuration.resumeWindow)
         events.append(.roomPhase(.connecting))
     }
 
-    mutating func join(_ target: JoinTarget, request: RequestID, now: Instant) {
+    mutating func join(
+        _ target: JoinTarget,
+        at addresses: [SocketAddress],
+        request: RequestID,
+        now: Instant
+    ) {
         guard isFree(request) else { return }
         membership = .searching(
             JoinAttempt(
@@ -46,15 +51,14 @@ extension Engine {
             )
         )
         events.append(.roomPhase(.connecting))
+        var hints: [SocketAddress] = addresses
         switch target {
         case .code(let code, let near):
             endpoint.allowTries(of: code)
-            if let near { dialInviter(.code(code, inviteID: nil, address: near), now: now) }
-        case .link(let link):
-            for address in link.addresses {
-                dialInviter(.link(link, address: address), now: now)
-            }
+            if let near { hints.append(near) }
+        case .link(let link): hints += link.addresses
         }
+        for address in hints { dialInviter(at: address, beacon: nil, now: now) }
         discovery.hurry(now: now)
     }
 
@@ -72,11 +76,25 @@ extension Engine {
         return true
     }
 
-    private mutating func dialInviter(_ target: DialTarget, now: Instant) {
-        guard case .searching(var attempt) = membership else { return }
-        attempt.triedAddresses.append(target.address)
-        if case .code(_, let invite?, _) = target { attempt.triedInvites.append(invite) }
-        attempt.dials.append(endpoint.dial(target, now: now))
+    private mutating func dialInviter(
+        at address: SocketAddress,
+        beacon: InviteBeacon?,
+        now: Instant
+    ) {
+        guard case .searching(var attempt) = membership, !attempt.triedAddresses.contains(address),
+            attempt.triedAddresses.count < JoinAttempt.addressLimit
+        else { return }
+        let target: DialTarget
+        switch attempt.target {
+        case .code(let code, _):
+            if let beacon, beacon.slot != code.slot || beacon.mode != .code { return }
+            target = .code(code, inviteID: beacon?.invite, address: address)
+        case .link(let link):
+            if let beacon, !beacon.offersLink, beacon.mode != .link { return }
+            target = .link(link, address: address)
+        }
+        attempt.triedAddresses.append(address)
+        attempt.dials.append(endpoint.dial(target, isLimited: beacon != nil, now: now))
         membership = .searching(attempt)
     }
 
@@ -93,12 +111,17 @@ extension Engine {
             let known = knownNodes.first {
                 discovery.reference(of: $0) == reference
             }
-            if let known, let link = link(known), link.address == address {
+            if let known, let index = links.firstIndex(where: { $0.process.nodeID == known }) {
+                links[index].isDiscovered = true
+                endpoint.addCandidate(address, for: known, now: now)
                 // It lives, and says nothing on its pair: its keys are gone. The endpoint shakes
                 // hands anew as soon as the silence is long enough to be sure.
-                let heard = endpoint.lastHeard(of: known) ?? now
-                if now - heard > Self.deafness {
-                    _ = endpoint.dial(.member(address: address, expected: known), now: now)
+                if now - (endpoint.lastHeard(of: known) ?? now) > Self.deafness {
+                    endpoint.dial(
+                        .member(address: address, expected: known),
+                        isLimited: true,
+                        now: now
+                    )
                 }
                 return
             }
@@ -106,37 +129,13 @@ extension Engine {
             contacts.note(
                 address,
                 nodeID: known,
-                isMember: known != nil,
+                isMember: false,
+                isLimited: true,
                 delay: delay,
                 now: now
             )
         case .invite(let beacon, let address):
-            consider(beacon, at: address, now: now)
-        }
-    }
-
-    private mutating func consider(
-        _ beacon: InviteBeacon,
-        at address: SocketAddress,
-        now: Instant
-    ) {
-        guard case .searching(let attempt) = membership else { return }
-        switch attempt.target {
-        case .code(let code, _):
-            guard beacon.slot == code.slot, beacon.mode == .code,
-                !attempt.triedInvites.contains(beacon.invite),
-                attempt.triedInvites.count < JoinAttempt.codeTries
-            else { return }
-            dialInviter(
-                .code(code, inviteID: beacon.invite, address: address),
-                now: now
-            )
-        case .link(let link):
-            guard beacon.offersLink || beacon.mode == .link,
-                !attempt.triedAddresses.contains(address),
-                attempt.triedAddresses.count < JoinAttempt.linkTries
-            else { return }
-            dialInviter(.link(link, address: address), now: now)
+            dialInviter(at: address, beacon: beacon, now: now)
         }
     }
 
@@ -217,7 +216,11 @@ extension Engine {
     mutating func admitted(with secret: RoomSecret, by peer: NodeID, now: Instant) {
         guard case .searching(let attempt) = membership, let link = link(peer) else { return }
         for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
-        let record = RoomRecord(secret: secret, name: "", addresses: [link.address])
+        let record = RoomRecord(
+            secret: secret,
+            name: "",
+            addresses: endpoint.addresses(of: peer).prefix(1).map(\.self)
+        )
         enter(record, now: now)
         membership = .entering(
             attempt.request,
@@ -228,6 +231,7 @@ extension Engine {
     }
 
     private mutating func enter(_ record: RoomRecord, now: Instant) {
+        replacedAt = nil
         endpoint.setRoom(record.secret, now: now)
         endpoint.setRoster([], anyoneWithSecret: true, now: now)
         discovery.setRoom(record.secret, now: now)
@@ -288,10 +292,11 @@ extension Engine {
         )
         links.removeAll { $0.process.nodeID == connection.peer }
         let position = links.firstIndex { connection.peer < $0.process.nodeID } ?? links.endIndex
-        links.insert(Link(process: peer, address: connection.address, heard: now), at: position)
+        links.insert(Link(process: peer, heard: now), at: position)
         messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)
         attachments.connectionChanged(connection.peer, isConnected: true, now: now)
         contacts.answered(connection.address, nodeID: connection.peer, now: now)
+        directory.connected(connection.peer, now: now)
         consensus?.reachable(peer, now: now)
         if case .resuming = membership { consensus?.join(via: peer, now: now) }
         upkeep.linksChanged(now: now)
@@ -314,6 +319,10 @@ extension Engine {
         )
         attachments.connectionChanged(peer, isConnected: false, now: now)
         if case .closed(.leaving) = reason { contacts.forget(peer) }
+        if case .closed(.replaced) = reason {
+            replacedAt = now
+            events.append(.peer(peer, .replacedLocalNode))
+        }
         upkeep.linksChanged(now: now)
         events.append(.peer(peer, .disconnected))
     }
@@ -440,10 +449,10 @@ extension Engine {
 }
 
 extension JoinTarget {
-    /// Whether a person named where to look.
+    /// Whether every address that is tried was named by a person, or announced this very invitation.
     var isAddressed: Bool {
         switch self {
-        case .code(_, let near): near != nil
+        case .code: true
         case .link(let link): !link.addresses.isEmpty
         }
     }

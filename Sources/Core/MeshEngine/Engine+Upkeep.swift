@@ -4,7 +4,7 @@ import MeshSession
 import MeshTransport
 import MeshWire
 
-/// What a node does unasked: expiring who stays away, telling addresses, dialing who is missing.
+/// What a node does unasked: expiring who stays away, storing addresses, dialing who is missing.
 struct Upkeep: Sendable {
     /// Something absent whose time runs.
     struct Absence: Sendable {
@@ -16,16 +16,16 @@ struct Upkeep: Sendable {
 
     /// Who is away and since when, as this node saw it; bounded by the room's state.
     private(set) var absences: [Absence] = []
-    /// When the others should hear whom we see.
-    private(set) var directoryDue: Instant?
+    /// When the members' addresses are stored next.
+    private(set) var recordDue: Instant?
     /// Nodes that consensus wants a pair with.
     private(set) var wantedNodes: [NodeID] = []
 
-    /// Addresses are told at most this often.
-    static let directorySpacing: Duration = .milliseconds(100)
+    /// Addresses are stored at most this often.
+    static let recordSpacing: Duration = .milliseconds(100)
 
     var deadline: Instant? {
-        absences.lazy.map(\.until).reduce(directoryDue, earliest)
+        absences.lazy.map(\.until).reduce(recordDue, earliest)
     }
 
     mutating func wanted(_ nodeID: NodeID) {
@@ -39,10 +39,10 @@ struct Upkeep: Sendable {
     }
 
     mutating func linksChanged(now: Instant) {
-        directoryDue = earliest(directoryDue, now + Self.directorySpacing)
+        recordDue = earliest(recordDue, now + Self.recordSpacing)
     }
 
-    mutating func directoryTold() { directoryDue = nil }
+    mutating func recorded() { recordDue = nil }
 
     /// Keeps the list of absences true after a change of the room.
     mutating func note(
@@ -95,7 +95,7 @@ extension Engine {
     mutating func recordAddresses() {
         guard case .member(var record) = membership else { return }
         // Who is gone may come back: its address is worth keeping behind those of today.
-        let present = links.map(\.address)
+        let present = links.compactMap { endpoint.addresses(of: $0.process.nodeID).first }
         let former = record.addresses.filter { !present.contains($0) }
         record.addresses = Array((present + former).prefix(Limits.members))
         membership = .member(record)
@@ -103,9 +103,8 @@ extension Engine {
     }
 
     mutating func advanceUpkeep(to now: Instant) {
-        if let due = upkeep.directoryDue, due <= now {
-            upkeep.directoryTold()
-            tellDirectory(now: now)
+        if let due = upkeep.recordDue, due <= now {
+            upkeep.recorded()
             recordAddresses()
         }
         let expired = upkeep.takeExpired(now: now, spacing: .seconds(2))
@@ -122,48 +121,38 @@ extension Engine {
         }
     }
 
-    /// Tells every pair where the others are.
-    private mutating func tellDirectory(now: Instant) {
-        guard membership.record != nil else { return }
-        let entries = links.map {
-            DirectoryMessage.Entry(nodeID: $0.process.nodeID, address: $0.address)
-        }
-        for link in links {
-            let others = entries.filter { $0.nodeID != link.process.nodeID }
-            for start in stride(from: 0, to: others.count, by: DirectoryMessage.entryLimit) {
-                let end = min(start + DirectoryMessage.entryLimit, others.count)
-                let message = DirectoryMessage(entries: Array(others[start..<end]))
-                endpoint.sendControl(
-                    machine: DirectoryMessage.machine,
-                    message.encoded,
-                    to: link.process.nodeID
-                )
-            }
-        }
-    }
-
     /// Dials whom hints name and no pair reaches.
     mutating func dialContacts(now: Instant) {
         for nodeID in upkeep.takeWanted() where link(nodeID) == nil {
             if let contact = contacts.entries.first(where: { $0.nodeID == nodeID }) {
-                contacts.note(contact.address, nodeID: nodeID, isMember: true, now: now)
+                contacts.note(
+                    contact.address,
+                    nodeID: nodeID,
+                    isMember: true,
+                    isLimited: true,
+                    now: now
+                )
             }
         }
         guard let due = contacts.deadline, due <= now, membership.record != nil else { return }
         let connected = links
+        let taken: [SocketAddress] = contacts.entries.filter {
+            $0.nodeID == nil && $0.due <= now && endpoint.node(at: $0.address) != nil
+        }.map(\.address)
         let dueContacts = contacts.takeDue(
             now: now,
             isNeeded: { contact in
                 if let nodeID = contact.nodeID {
                     return !connected.contains { $0.process.nodeID == nodeID }
                 }
-                return !connected.contains { $0.address == contact.address }
+                return !taken.contains(contact.address)
             },
             generator: &generator
         )
         for contact in dueContacts {
             _ = endpoint.dial(
                 .member(address: contact.address, expected: contact.nodeID),
+                isLimited: contact.isLimited,
                 now: now
             )
         }
@@ -182,13 +171,17 @@ extension Engine {
 
     /// What discovery should say on this node's behalf.
     var announcement: Announcement {
-        var searching = false
-        if case .searching = membership { searching = true }
+        var (searching, slot): (Bool, UInt8?) = (false, nil)
+        if case .searching(let attempt) = membership {
+            searching = true
+            if case .code(let code, _) = attempt.target { slot = code.slot }
+        }
         let isEstranged = inspectConsensus { !$0.estranged.isEmpty } ?? false
         return Announcement(
             invites: endpoint.openInvites,
             isSearching: searching,
-            isEstranged: isEstranged
+            isEstranged: isEstranged,
+            wantedSlot: slot
         )
     }
 }

@@ -36,7 +36,9 @@ package struct Engine: ~Copyable {
     var membership = Membership.none
     var discovery: Discovery
     var mismatches = VersionMismatches()
+    var replacedAt: Instant?
     var contacts = Contacts()
+    var directory: Directory = Directory()
     package let messaging: Messaging = Messaging()
     package let attachments: Attachments
     private var deferred: DeferredCommands = DeferredCommands()
@@ -91,8 +93,8 @@ package struct Engine: ~Copyable {
     /// Step 3: takes one input.
     package mutating func handle(_ input: consuming Input, now: Instant) {
         switch consume input {
-        case .datagram(let bytes, let source):
-            receive(bytes, from: source, now: now)
+        case .datagram(let bytes, let source, let local):
+            receive(bytes, from: source, to: local, now: now)
         case .timer:
             break  // `poll` runs every timer that is due
         case .command(let command):
@@ -128,7 +130,7 @@ package struct Engine: ~Copyable {
         }
         deadline = earliest(deadline, membership.deadline)
         deadline = earliest(deadline, earliest(upkeep.deadline, prober.deadline))
-        return earliest(deadline, playback.deadline)
+        return earliest(deadline, earliest(playback.deadline, directory.deadline))
     }
 
     private mutating func advance(to now: Instant) {
@@ -141,6 +143,7 @@ package struct Engine: ~Copyable {
         advanceUpkeep(to: now)
         advancePlayback(to: now)
         dialContacts(now: now)
+        directory.advance(links: links, endpoint: &endpoint, now: now)
         if prober.advance(links: links, endpoint: &endpoint, now: now) {
             messaging.roundTrip = links.reduce(.zero) {
                 max($0, endpoint.roundTripTimeout(to: $1.process.nodeID) ?? .zero)
@@ -223,9 +226,10 @@ package struct Engine: ~Copyable {
 /// A node with a live pair.
 struct Link: Sendable {
     var process: ProcessID
-    var address: SocketAddress
     /// When consensus was last told that something came.
     var heard: Instant
     var heardBytes: UInt64 = 0
+    /// Whether its beacons arrive.
+    var isDiscovered: Bool = false
     var lane: ConsensusLane = ConsensusLane()
 }

@@ -16,6 +16,8 @@ package struct EngineStatus: Sendable {
     package var links: [LinkStatus]
     package var relays: [RelayStatus]
     package var versionMismatches: [VersionMismatch]
+    /// When a peer last accepted another process with this identity.
+    package var replacedAt: Instant?
     package var openInvites: Int
     package var endpoint: EndpointStatistics
     package var messages: MessagingStatistics
@@ -26,7 +28,10 @@ package struct EngineStatus: Sendable {
 /// One pair in figures.
 package struct LinkStatus: Sendable {
     package var process: ProcessID
-    package var address: SocketAddress
+    /// `nil` while the connection is relayed.
+    package var address: SocketAddress?
+    /// Whether the node's beacons arrive.
+    package var isDiscovered: Bool
     package var transport: TransportStatistics?
     /// When something was last heard.
     package var lastHeard: Instant?
@@ -52,19 +57,17 @@ extension Engine {
             links: links.map {
                 LinkStatus(
                     process: $0.process,
-                    address: endpoint.address(of: $0.process.nodeID) ?? $0.address,
+                    address: endpoint.address(of: $0.process.nodeID).flatMap {
+                        $0.relayed == nil ? $0 : nil
+                    },
+                    isDiscovered: $0.isDiscovered,
                     transport: endpoint.statistics(of: $0.process.nodeID),
                     lastHeard: endpoint.lastHeard(of: $0.process.nodeID)
                 )
             },
-            relays: inspectConsensus { consensus in
-                (consensus.view?.members ?? []).compactMap { member in
-                    consensus.relay(to: member.process).map {
-                        RelayStatus(process: member.process, helper: $0)
-                    }
-                }
-            } ?? [],
+            relays: relays,
             versionMismatches: mismatches.recent,
+            replacedAt: replacedAt,
             openInvites: endpoint.openInvites.count,
             endpoint: endpoint.statistics,
             messages: messaging.statistics,
@@ -75,13 +78,32 @@ extension Engine {
 }
 
 extension Engine {
+    /// The open invitations, oldest first.
+    package var invites: [OpenInvite] { endpoint.inviteDetails }
+
+    /// The members that the transport relays, or else consensus does.
+    private var relays: [RelayStatus] {
+        let ofTransport: [RelayStatus] = links.compactMap { link in
+            let relay: UInt64? = endpoint.address(of: link.process.nodeID)?.relayed?.relay
+            return links.first { $0.process.nodeID.words.0 == relay }.map {
+                RelayStatus(process: link.process, helper: $0.process)
+            }
+        }
+        let ofConsensus: [RelayStatus]? = inspectConsensus { consensus in
+            (consensus.view?.members ?? []).compactMap { member in
+                consensus.relay(to: member.process).map {
+                    RelayStatus(process: member.process, helper: $0)
+                }
+            }
+        }
+        return ofTransport + (ofConsensus ?? [])
+    }
+
     /// Returns the connected node that a received datagram claims to come from.
     package func sender(of datagram: RawSpan) -> NodeID? { endpoint.sender(of: datagram) }
 
-    /// Returns the connected node whose packets go to `address`.
-    package func node(at address: SocketAddress) -> NodeID? {
-        links.first { endpoint.address(of: $0.process.nodeID) == address }?.process.nodeID
-    }
+    /// Returns the connected node that is, or may be, at `address`.
+    package func node(at address: SocketAddress) -> NodeID? { endpoint.node(at: address) }
 }
 
 extension Membership {

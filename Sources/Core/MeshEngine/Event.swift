@@ -23,7 +23,7 @@ package enum Event: Sendable {
     case inviteOpened(RequestID, OpenInvite)
     /// No invitation was opened.
     case inviteRefused(RequestID, InviteError)
-    /// A guest came in with an invitation, which is closed by that.
+    /// A guest came in with an invitation.
     case inviteUsed(by: NodeID, slot: UInt8)
     /// An invitation was closed by wrong guesses or by time.
     case inviteBurned(slot: UInt8, BurnReason)
@@ -122,6 +122,10 @@ package enum PeerChange: Hashable, Sendable {
     case quiet
     /// Something was heard again.
     case heard
+    /// Packets to the node take another path.
+    case migrated(NetworkPath)
+    /// The node has accepted another process with this node's identity.
+    case replacedLocalNode
     case disconnected
 }
 

@@ -49,8 +49,7 @@ struct JoinAttempt: Sendable {
     var isExtended: Bool = false
     /// The dials under way.
     var dials: [DialID] = []
-    /// The invites and addresses that were tried.
-    var triedInvites: [InviteID] = []
+    /// The addresses that were tried.
     var triedAddresses: [SocketAddress] = []
     /// What the last failed dial says about the attempt.
     var failure: AdmissionFailure = .notFound
@@ -65,10 +64,8 @@ struct JoinAttempt: Sendable {
         return .incompatible(theirs: otherVersion)
     }
 
-    /// Invites tried for one code (`10-security.md` §7).
-    static let codeTries = 3
-    /// Beacons that offer a link tried for one link.
-    static let linkTries = 8
+    /// Addresses tried at most.
+    static let addressLimit: Int = 64
     /// How long after a wrong guess another invite of the same slot may still be met.
     static let patience: Duration = .milliseconds(1500)
 }

@@ -6,7 +6,7 @@ package import MeshWire
 /// and counted, never silently (`60-lab.md` §2.4).
 package struct HeldDatagrams: Sendable {
     /// One datagram that waits.
-    package typealias Held = (address: SocketAddress, bytes: [UInt8])
+    package typealias Held = (address: SocketAddress, local: SocketAddress?, bytes: [UInt8])
 
     /// The most bytes that may wait, 64 MiB.
     package static let byteLimit = 64 << 20
@@ -26,6 +26,7 @@ package struct HeldDatagrams: Sendable {
     package mutating func hold(
         _ bytes: [UInt8],
         address: SocketAddress,
+        local: SocketAddress? = nil,
         deliveries: [Delivery],
         now: Instant
     ) {
@@ -37,7 +38,7 @@ package struct HeldDatagrams: Sendable {
             var copy = bytes
             delivery.corrupt(&copy)
             byteCount += copy.count
-            schedule.plan((address, copy), at: now + delivery.delay)
+            schedule.plan((address, local, copy), at: now + delivery.delay)
         }
     }
 

@@ -67,7 +67,7 @@ extension Destination {
         _ body: (Int) -> Void
     ) {
         switch self {
-        case .address(let target):
+        case .address(let target), .discoveryReply(let target):
             let node: Int = Int(target.low & 0xffff)
             if node < count, address(node) == target { body(node) }
         case .discovery:

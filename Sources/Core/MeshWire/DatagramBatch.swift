@@ -4,6 +4,8 @@ package enum Destination: Hashable, Sendable {
     case address(SocketAddress)
     /// To everybody near: the discovery groups of every interface (`10-security.md` §8).
     case discovery
+    /// To one address, from the discovery port.
+    case discoveryReply(SocketAddress)
 }
 
 /// Datagrams to send, back to back in one piece of memory that is used again and again.
@@ -18,6 +20,8 @@ package struct DatagramBatch: Sendable {
         package var offset: Int
         /// How many bytes it has.
         package var byteCount: Int
+        /// The local IP address to send from; `nil` lets the system choose.
+        package var source: SocketAddress?
     }
 
     /// The datagrams, in the order they should leave.
@@ -43,9 +47,18 @@ package struct DatagramBatch: Sendable {
     }
 
     /// Appends a datagram.
-    package mutating func append(_ bytes: [UInt8], to destination: Destination) {
+    package mutating func append(
+        _ bytes: [UInt8],
+        to destination: Destination,
+        from source: SocketAddress? = nil
+    ) {
         entries.append(
-            Entry(destination: destination, offset: storage.count, byteCount: bytes.count)
+            Entry(
+                destination: destination,
+                offset: storage.count,
+                byteCount: bytes.count,
+                source: source
+            )
         )
         storage.append(contentsOf: bytes)
     }
@@ -53,13 +66,16 @@ package struct DatagramBatch: Sendable {
     /// Appends a datagram that `fill` writes behind `storage`'s end; nothing if it writes nothing.
     package mutating func append(
         to destination: Destination,
+        from source: SocketAddress? = nil,
         filling fill: (inout [UInt8]) -> Void
     ) {
         let offset = storage.count
         fill(&storage)
         let count = storage.count - offset
         guard count > 0 else { return }
-        entries.append(Entry(destination: destination, offset: offset, byteCount: count))
+        entries.append(
+            Entry(destination: destination, offset: offset, byteCount: count, source: source)
+        )
     }
 
     /// Forgets the datagrams and keeps the memory.

@@ -25,6 +25,13 @@ extension Frame {
             self = .close(CloseReason(rawValue: reason), text: text)
         case Kind.grant:
             self = .grant(try reader.readBytes(Self.grantBytes))
+        case Kind.addresses:
+            let sequence: UInt64 = try reader.readVariable()
+            var addresses: [SocketAddress] = []
+            for _ in 0..<(try reader.readCount(limit: Self.addressLimit)) {
+                addresses.append(try SocketAddress(reading: &reader))
+            }
+            self = .addresses(sequence: sequence, addresses)
         case Kind.ping:
             self = .ping
         case Kind.acknowledgment, Kind.acknowledgmentECN:

@@ -39,6 +39,11 @@ extension Frame {
             buffer.append(Kind.close)
             buffer.append(reason.rawValue)
             buffer.append(blob: Array(text.utf8))
+        case .addresses(let sequence, let addresses):
+            buffer.append(Kind.addresses)
+            buffer.append(variable: sequence)
+            buffer.append(variable: UInt64(addresses.count))
+            buffer += addresses.flatMap(\.wireBytes)
         case .ping:
             buffer.append(Kind.ping)
         case .acknowledgment(let frame):

@@ -41,6 +41,8 @@ public struct CloseReason: RawRepresentable, Hashable, Sendable {
     public static let protocolError = CloseReason(rawValue: 5)
     /// Nothing was heard for the idle time-out.
     public static let idle = CloseReason(rawValue: 6)
+    /// Another process has connected with the receiver's identity.
+    package static let replaced: CloseReason = CloseReason(rawValue: 7)
 }
 
 /// A channel's number, given out by its sender; 0 and 1 exist from the start (`20-transport.md` §2).
@@ -64,6 +66,8 @@ package enum Frame: Hashable, Sendable {
     case close(CloseReason, text: String)
     /// 05: the room's secrets for a joiner, 68 bytes.
     case grant([UInt8])
+    /// 06: the sender's own addresses; a higher sequence replaces a lower one.
+    case addresses(sequence: UInt64, [SocketAddress])
     /// 10: asks for an acknowledgment.
     case ping
     /// 11 and 12: which packets of this key came.
@@ -98,7 +102,8 @@ package enum Frame: Hashable, Sendable {
         switch self {
         case .padding, .acknowledgment, .control, .relay, .close: false
         case .authentication, .pathChallenge, .pathResponse, .grant, .ping, .settings, .message,
-            .fast, .cancel, .resume, .channelOpen, .channelClose, .window, .windowAll, .unknown:
+            .fast, .cancel, .resume, .channelOpen, .channelClose, .window, .windowAll, .unknown,
+            .addresses:
             true
         }
     }
@@ -113,6 +118,7 @@ extension Frame {
         package static let pathResponse: UInt8 = 0x03
         package static let close: UInt8 = 0x04
         package static let grant: UInt8 = 0x05
+        package static let addresses: UInt8 = 0x06
         package static let ping: UInt8 = 0x10
         package static let acknowledgment: UInt8 = 0x11
         package static let acknowledgmentECN: UInt8 = 0x12
@@ -135,6 +141,8 @@ extension Frame {
     package static let grantBytes = 68
     /// Bytes of a challenge and of its response.
     package static let pathBytes = 16
+    /// Entries of an ADDRESSES frame.
+    package static let addressLimit: Int = 8
     /// Bytes of a CLOSE text.
     package static let closeTextBytes = 128
     /// Ranges after the first one in an acknowledgment; 64 with it.

@@ -75,7 +75,7 @@ struct FailoverBench {
         let host = stage.nodes[0]
         try host.ask(.createRoom(name: "bench"))
         for guest in stage.nodes.dropFirst() {
-            let invite = try host.ask(.openInvite).decode(InviteInfo.self)
+            let invite = try host.ask(.openInvite()).decode(InviteInfo.self)
             try guest.ask(
                 .joinRoom(target: invite.code, at: "127.0.0.1:\(host.port)"),
                 within: .seconds(30)

@@ -51,7 +51,7 @@ struct DemoStory {
 
     /// Joins with a fresh code of `host`; the time from typing it to being a member.
     private func join(_ guest: DemoNode, by host: DemoNode) throws(Failure) -> Duration {
-        let invite = try host.ask(.openInvite).decode(InviteInfo.self)
+        let invite = try host.ask(.openInvite()).decode(InviteInfo.self)
         let code = invite.code
         let began = SystemClock.now()
         var how = ""

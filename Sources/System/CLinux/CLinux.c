@@ -13,6 +13,7 @@
 #include <linux/rtnetlink.h>
 #include <malloc.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <netinet/udp.h>
@@ -563,10 +564,14 @@ int linux_receive(int fd, uint8_t *storage, int slot_bytes, int slots, linux_rec
                 struct in_pktinfo info;
                 memcpy(&info, CMSG_DATA(item), sizeof info);
                 one.interface = (uint32_t)info.ipi_ifindex;
+                one.to.low = 0xffff00000000ull | ntohl(info.ipi_spec_dst.s_addr);
             } else if (item->cmsg_level == IPPROTO_IPV6 && item->cmsg_type == IPV6_PKTINFO) {
                 struct in6_pktinfo info;
                 memcpy(&info, CMSG_DATA(item), sizeof info);
                 one.interface = info.ipi6_ifindex;
+                one.to.high = load_big(info.ipi6_addr.s6_addr);
+                one.to.low = load_big(info.ipi6_addr.s6_addr + 8);
+                if (IN6_IS_ADDR_LINKLOCAL(&info.ipi6_addr)) one.to.scope = info.ipi6_ifindex;
             }
         }
         received[index] = one;
@@ -574,14 +579,21 @@ int linux_receive(int fd, uint8_t *storage, int slot_bytes, int slots, linux_rec
     return count;
 }
 
+static void add_control(struct msghdr *header, int level, int type, const void *value, size_t size) {
+    struct cmsghdr *item = (struct cmsghdr *)((char *)header->msg_control + header->msg_controllen);
+    memset(item, 0, CMSG_SPACE(size));
+    item->cmsg_level = level;
+    item->cmsg_type = type;
+    item->cmsg_len = CMSG_LEN(size);
+    memcpy(CMSG_DATA(item), value, size);
+    header->msg_controllen += CMSG_SPACE(size);
+}
+
 int linux_send(int fd, bool ipv6, const uint8_t *storage, const linux_message *list, int count) {
     struct mmsghdr messages[LINUX_SEND_MESSAGES];
     struct iovec pieces[LINUX_SEND_MESSAGES];
     address_storage to[LINUX_SEND_MESSAGES];
-    union {
-        struct cmsghdr align;
-        char bytes[CMSG_SPACE(sizeof(uint16_t))];
-    } control[LINUX_SEND_MESSAGES];
+    control_storage control[LINUX_SEND_MESSAGES];
     if (count > LINUX_SEND_MESSAGES) count = LINUX_SEND_MESSAGES;
     for (int index = 0; index < count; index++) {
         const linux_message *one = &list[index];
@@ -594,18 +606,22 @@ int linux_send(int fd, bool ipv6, const uint8_t *storage, const linux_message *l
             .msg_namelen = size,
             .msg_iov = &pieces[index],
             .msg_iovlen = 1,
+            .msg_control = &control[index],
         };
         messages[index].msg_len = 0;
         if (one->segment_bytes > 0) {
-            memset(&control[index], 0, sizeof control[index]);
-            header->msg_control = &control[index];
-            header->msg_controllen = sizeof control[index].bytes;
-            struct cmsghdr *item = CMSG_FIRSTHDR(header);
-            item->cmsg_level = IPPROTO_UDP;
-            item->cmsg_type = UDP_SEGMENT;
-            item->cmsg_len = CMSG_LEN(sizeof(uint16_t));
             uint16_t segment = (uint16_t)one->segment_bytes;
-            memcpy(CMSG_DATA(item), &segment, sizeof segment);
+            add_control(header, IPPROTO_UDP, UDP_SEGMENT, &segment, sizeof segment);
+        }
+        if ((one->from.high | one->from.low) == 0) continue;
+        address_storage from;
+        encode_address(one->from, ipv6, &from);
+        if (ipv6) {
+            struct in6_pktinfo info = {.ipi6_addr = from.v6.sin6_addr, .ipi6_ifindex = one->from.scope};
+            add_control(header, IPPROTO_IPV6, IPV6_PKTINFO, &info, sizeof info);
+        } else {
+            struct in_pktinfo info = {.ipi_spec_dst = from.v4.sin_addr};
+            add_control(header, IPPROTO_IP, IP_PKTINFO, &info, sizeof info);
         }
     }
     return RETRY(sendmmsg(fd, messages, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL));
@@ -645,39 +661,26 @@ int linux_tcp_connect(linux_address address, const char *congestion, int64_t tim
 int linux_multicast_prepare(int fd, bool ipv6) {
     int result;
     if (ipv6) {
-        // Older kernels lack the option; then a foreign join may reach us, which is harmless.
-        set_int(fd, IPPROTO_IPV6, IPV6_MULTICAST_ALL, 0);
         result = set_int(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, 1);
         return result < 0 ? result : set_int(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, 1);
     }
-    set_int(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0);
     result = set_int(fd, IPPROTO_IP, IP_MULTICAST_TTL, 1);
     return result < 0 ? result : set_int(fd, IPPROTO_IP, IP_MULTICAST_LOOP, 1);
 }
 
-static int membership(int fd, linux_address group, uint32_t interface, linux_address local, bool ipv6, bool join) {
+int linux_multicast_join(int fd, linux_address group, uint32_t interface, linux_address local, bool ipv6) {
     if (ipv6) {
         struct ipv6_mreq request = {.ipv6mr_interface = interface};
         store_big(request.ipv6mr_multiaddr.s6_addr, group.high);
         store_big(request.ipv6mr_multiaddr.s6_addr + 8, group.low);
-        int name = join ? IPV6_ADD_MEMBERSHIP : IPV6_DROP_MEMBERSHIP;
-        return RETRY(setsockopt(fd, IPPROTO_IPV6, name, &request, sizeof request));
+        return RETRY(setsockopt(fd, IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, &request, sizeof request));
     }
     struct ip_mreqn request = {
         .imr_multiaddr.s_addr = htonl((uint32_t)group.low),
         .imr_address.s_addr = htonl((uint32_t)local.low),
         .imr_ifindex = (int)interface,
     };
-    int name = join ? IP_ADD_MEMBERSHIP : IP_DROP_MEMBERSHIP;
-    return RETRY(setsockopt(fd, IPPROTO_IP, name, &request, sizeof request));
-}
-
-int linux_multicast_join(int fd, linux_address group, uint32_t interface, linux_address local, bool ipv6) {
-    return membership(fd, group, interface, local, ipv6, true);
-}
-
-int linux_multicast_leave(int fd, linux_address group, uint32_t interface, linux_address local, bool ipv6) {
-    return membership(fd, group, interface, local, ipv6, false);
+    return RETRY(setsockopt(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &request, sizeof request));
 }
 
 int linux_multicast_interface(int fd, uint32_t interface, linux_address local, bool ipv6) {
@@ -687,6 +690,29 @@ int linux_multicast_interface(int fd, uint32_t interface, linux_address local, b
         .imr_ifindex = (int)interface,
     };
     return RETRY(setsockopt(fd, IPPROTO_IP, IP_MULTICAST_IF, &request, sizeof request));
+}
+
+int linux_interface_monitor(void) {
+    int fd = RETRY(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
+    if (fd < 0) return fd;
+    struct sockaddr_nl groups = {
+        .nl_family = AF_NETLINK,
+        .nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR,
+    };
+    int result = RETRY(bind(fd, (struct sockaddr *)&groups, sizeof groups));
+    if (result >= 0) return fd;
+    close(fd);
+    return result;
+}
+
+int linux_resolve(const char *host, linux_address *out, int capacity) {
+    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM}, *list = NULL;
+    if (getaddrinfo(host, NULL, &hints, &list) != 0) return 0;
+    int count = 0;
+    for (struct addrinfo *item = list; item && count < capacity; item = item->ai_next)
+        out[count++] = decode_address(item->ai_addr);
+    freeaddrinfo(list);
+    return count;
 }
 
 static int leading_ones(const struct sockaddr *mask) {

@@ -2,8 +2,8 @@ package import MeshWire
 
 /// The sockets of discovery: receivers of the two groups and a sender per interface and family.
 ///
-/// `10-security.md` §8. ``rescan()`` follows the machine's interfaces: call it at start, then every
-/// few seconds. An interface that refuses (no route, no rights) is left out and counted.
+/// `10-security.md` §8. ``rescan()`` follows the machine's interfaces: call it whenever
+/// they change. An interface that refuses (no route, no rights) is left out and counted.
 package final class DiscoverySockets {
     /// What discovery speaks and where.
     package struct Options: Hashable, Sendable {
@@ -81,17 +81,10 @@ package final class DiscoverySockets {
         for interface in usable {
             for receiver in receivers where receiver.family.address(of: interface) != nil {
                 do {
-                    try receiver.join(interface)
                     next.append(try sender(for: interface, family: receiver.family))
                 } catch {
                     refusals["\(interface.name)/\(receiver.family)"] = error
                 }
-            }
-        }
-        for receiver in receivers {
-            let present = next.lazy.filter { $0.family == receiver.family }.map(\.interface.index)
-            for index in receiver.interfaces where !present.contains(index) {
-                receiver.leave(index)
             }
         }
         let isChanged =
@@ -124,6 +117,13 @@ package final class DiscoverySockets {
     ///
     /// After ``silence`` they go to the directed broadcast addresses too.
     package func send(_ batch: DatagramBatch, now: Instant) {
+        for entry in batch.entries {
+            guard case .discoveryReply(let address) = entry.destination else { continue }
+            receivers.first { $0.family == address.family }?.send(
+                batch.bytes(of: entry),
+                to: address
+            )
+        }
         for entry in batch.entries where entry.destination == .discovery {
             let since = lastHeard ?? now
             lastHeard = since
@@ -137,6 +137,12 @@ package final class DiscoverySockets {
     /// of the network, so only other machines end the silence.
     package func receive(from index: Int, into batch: inout ReceiveBatch, now: Instant) {
         receivers[index].receive(into: &batch)
+        // A datagram of this machine comes back on every interface; the copy on loopback is enough.
+        let loopback: UInt32? = senders.first(where: \.interface.isLoopback)?.interface.index
+        batch.removeAll { datagram in
+            !senders.contains { $0.interface.index == datagram.interface }
+                || loopback ?? datagram.interface != datagram.interface && isHere(datagram.from)
+        }
         if batch.datagrams.contains(where: { !isHere($0.from) }) { lastHeard = now }
     }
 

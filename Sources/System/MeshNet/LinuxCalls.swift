@@ -138,6 +138,16 @@ func interfaceAddresses() throws(SystemError) -> [(name: String, raw: linux_inte
     }
 }
 
+/// Returns the addresses of a host name or literal, with port zero; may block on DNS.
+package func resolveHost(_ host: String) -> [SocketAddress] {
+    var found: [linux_address] = Array(repeating: linux_address(), count: 16)
+    let count: Int32 = unsafe linux_resolve(host, &found, 16)
+    return found.prefix(Int(count)).map(SocketAddress.init)
+}
+
+/// Whether the machine has an interface of this name, with or without an address.
+package func interfaceExists(_ name: String) -> Bool { unsafe if_nametoindex(name) != 0 }
+
 /// Appends up to `limit` bytes of `descriptor` to `bytes`; answers their number, 0 at the end, or
 /// a negated `errno`.
 func readBytes(_ descriptor: Int32, limit: Int, appendingTo bytes: inout [UInt8]) -> Int {

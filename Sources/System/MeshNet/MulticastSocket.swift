@@ -1,7 +1,7 @@
 import CLinux
 package import MeshWire
 
-/// A UDP socket that receives a group's datagrams on the interfaces it joins.
+/// A UDP socket that receives a group's datagrams wherever a ``MulticastSender`` has joined it.
 ///
 /// Several sockets of one machine share the port (`SO_REUSEADDR`) and each gets every multicast
 /// and broadcast datagram.
@@ -9,18 +9,13 @@ package final class MulticastReceiver {
     /// The address family.
     package let family: AddressFamily
     private let socket: Descriptor
-    private let group: SocketAddress
-    /// The interfaces joined, with the address they were joined by.
-    private var joined: [UInt32: SocketAddress] = [:]
 
-    /// Opens a socket on the group's port; it hears nothing before ``join(_:)``.
+    /// Opens a socket on the group's port.
     package init(group: SocketAddress) throws(SystemError) {
-        self.group = group
         family = group.family
         let isIPv6 = family.isIPv6
         socket = try Descriptor("socket", linux_udp_socket(isIPv6))
         try checked("setsockopt", linux_reuse_address(socket.number))
-        try checked("setsockopt", linux_multicast_prepare(socket.number, isIPv6))
         try checked("setsockopt", linux_enable_packet_info(socket.number, isIPv6))
         let any = SocketAddress.any(family, port: group.port)
         try checked("bind", linux_bind(socket.number, any.raw, isIPv6))
@@ -35,35 +30,15 @@ package final class MulticastReceiver {
         _ = batch.receive(from: socket.number)
     }
 
-    /// Joins the group on `interface`; nothing if that was done with the same address.
-    package func join(_ interface: Interface) throws(SystemError) {
-        let local = family.address(of: interface)
-        guard let local, joined[interface.index] != local else { return }
-        leave(interface.index)
-        try checked(
-            "setsockopt",
-            linux_multicast_join(
-                socket.number,
-                group.raw,
-                interface.index,
-                local.raw,
-                family.isIPv6
-            )
-        )
-        joined[interface.index] = local
+    /// Sends one datagram from the group's port.
+    func send(_ bytes: [UInt8], to address: SocketAddress) {
+        _ = sendDatagram(bytes, to: address, on: socket.number)
     }
-
-    /// Leaves the group on an interface; nothing if it was not joined or is gone.
-    package func leave(_ index: UInt32) {
-        guard let local = joined.removeValue(forKey: index) else { return }
-        linux_multicast_leave(socket.number, group.raw, index, local.raw, family.isIPv6)
-    }
-
-    /// The interfaces joined, ordered.
-    package var interfaces: [UInt32] { joined.keys.sorted() }
 }
 
 /// A UDP socket that sends to a group by one interface, with hop limit 1 and loop on.
+///
+/// It also holds the membership on that interface, because Linux allows one socket only 20.
 package final class MulticastSender {
     /// The interface as it was when the socket was opened.
     package let interface: Interface
@@ -93,6 +68,10 @@ package final class MulticastSender {
             "setsockopt",
             linux_multicast_interface(socket.number, interface.index, local.raw, isIPv6)
         )
+        try checked(
+            "setsockopt",
+            linux_multicast_join(socket.number, group.raw, interface.index, local.raw, isIPv6)
+        )
     }
 
     /// Sends one datagram to the group, and to the directed broadcast address if `alsoBroadcast`.
@@ -101,24 +80,14 @@ package final class MulticastSender {
     package func send(_ bytes: [UInt8], alsoBroadcast: Bool) -> Bool {
         var targets = [group]
         if alsoBroadcast, let broadcast { targets.append(broadcast) }
-        var isSent = false
-        for target in targets {
-            let message = linux_message(
-                to: target.raw,
-                offset: 0,
-                byte_count: Int32(clamping: bytes.count),
-                segment_bytes: 0
-            )
-            let result = sendMessages(
-                socket.number,
-                isIPv6: family.isIPv6,
-                storage: bytes,
-                messages: [message]
-            )
-            isSent = isSent || result > 0
-        }
-        return isSent
+        return targets.count { sendDatagram(bytes, to: $0, on: socket.number) } > 0
     }
+}
+
+private func sendDatagram(_ bytes: [UInt8], to address: SocketAddress, on socket: Int32) -> Bool {
+    var message: linux_message = linux_message()
+    (message.to, message.byte_count) = (address.raw, Int32(clamping: bytes.count))
+    return sendMessages(socket, isIPv6: !address.isIPv4, storage: bytes, messages: [message]) > 0
 }
 
 extension AddressFamily {

@@ -10,6 +10,8 @@ package struct ReceiveBatch: Sendable {
     package struct Datagram: Hashable, Sendable {
         /// Who sent it.
         package var from: SocketAddress
+        /// The local address to reply from; `nil` unless the socket asked for it.
+        package var to: SocketAddress?
         /// The interface it came in by; zero unless the socket asked for it.
         package var interface: UInt32
         /// Where its bytes start in the batch's memory.
@@ -62,6 +64,11 @@ package struct ReceiveBatch: Sendable {
         }
     }
 
+    /// Drops some of the datagrams.
+    mutating func removeAll(where isDropped: (Datagram) -> Bool) {
+        datagrams.removeAll(where: isDropped)
+    }
+
     /// Forgets the datagrams and keeps the memory.
     package mutating func removeAll() {
         datagrams.removeAll(keepingCapacity: true)
@@ -100,6 +107,7 @@ package struct ReceiveBatch: Sendable {
             datagrams.append(
                 Datagram(
                     from: SocketAddress(message.from),
+                    to: message.interface == 0 ? nil : SocketAddress(message.to),
                     interface: message.interface,
                     offset: offset,
                     byteCount: count

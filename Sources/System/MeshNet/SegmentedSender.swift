@@ -52,6 +52,7 @@ struct SegmentedSender {
                 messages.append(
                     linux_message(
                         to: address.raw,
+                        from: entry.source?.raw ?? linux_address(),
                         offset: Int64(entry.offset),
                         byte_count: Int32(clamping: entry.byteCount),
                         segment_bytes: 0
@@ -70,6 +71,7 @@ struct SegmentedSender {
         let segment = run.segment_bytes == 0 ? Int(run.byte_count) : Int(run.segment_bytes)
         let end = Int(run.offset) + Int(run.byte_count)
         return SocketAddress(run.to) == address && entry.offset == end
+            && SocketAddress(run.from) == entry.source ?? .any(.ipv6)
             && entry.byteCount > 0 && entry.byteCount <= segment
             && Int(run.byte_count) + entry.byteCount <= Self.runBytes
             && Int(run.byte_count) / segment < Self.segments
@@ -139,6 +141,7 @@ struct SegmentedSender {
         return stride(from: 0, to: Int(run.byte_count), by: step).map { start in
             linux_message(
                 to: run.to,
+                from: run.from,
                 offset: run.offset + Int64(start),
                 byte_count: Int32(min(step, Int(run.byte_count) - start)),
                 segment_bytes: 0

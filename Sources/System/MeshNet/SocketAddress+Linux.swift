@@ -19,9 +19,6 @@ extension SocketAddress {
 
     /// The family a socket needs to send here.
     package var family: AddressFamily { isIPv4 ? .ipv4 : .ipv6 }
-
-    /// Whether this is an IPv6 address of one link only, which needs a scope (RFC 4291 §2.5.6).
-    package var isLinkLocal: Bool { high >> 54 == 0x3fa }
 }
 
 /// The version of the Internet Protocol a socket speaks.

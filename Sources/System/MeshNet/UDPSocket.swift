@@ -27,6 +27,8 @@ package final class UDPSocket {
     package let receiveBufferBytes: Int
     /// Bytes the kernel granted for the send buffer.
     package let sendBufferBytes: Int
+    /// The smaller of the two.
+    package var bufferBytes: Int { min(receiveBufferBytes, sendBufferBytes) }
     /// Whether sends are segmented by the kernel; turns false for good at its first refusal.
     package var isSegmenting: Bool { sender.isSegmenting }
     /// Whether the kernel coalesces what we receive.
@@ -63,6 +65,9 @@ package final class UDPSocket {
         receiveBufferBytes = Int(try checked("getsockopt", linux_receive_buffer(number)))
         sendBufferBytes = Int(try checked("getsockopt", linux_send_buffer(number)))
         try checked("setsockopt", linux_probe_path(number, isIPv6))
+        if address.with(port: 0) == .any(family) {
+            try checked("setsockopt", linux_enable_packet_info(number, isIPv6))
+        }
         isCoalescing = options.isOffloadWanted && linux_enable_gro(number) >= 0
         let isSegmenting = options.isOffloadWanted && linux_supports_segments(number) >= 0
         sender = SegmentedSender(family: family, isSegmenting: isSegmenting)

@@ -128,12 +128,16 @@ package final class UnixListener {
         }
     }
 
+    /// Whether the socket's file still exists, so that clients can connect.
+    package var isReachable: Bool {
+        (try? status(path)).map { ($0.device, $0.inode) == identity } ?? false
+    }
+
     /// Removes the socket's file, if it is still this one; connections stay.
     package func close() {
         guard isOpen else { return }
         isOpen = false
         // A file that is gone or foreign is left alone.
-        guard let found = try? status(path), (found.device, found.inode) == identity else { return }
-        _ = unlink(path)
+        if isReachable { _ = unlink(path) }
     }
 }

@@ -46,6 +46,22 @@ package final class InstanceLock: Sendable {
         _ = linux_unlock(file.number)
     }
 
+    /// The process that holds the lock, found without taking it.
+    package static func holder(keyFile: String) -> Int32? {
+        let (parent, name): (String, String) = split(keyFile)
+        guard let file = try? Directory(parent).open("\(name).lock"),
+            let inode = try? file.status().inode,
+            let bytes = try? file.read(limit: 32),
+            let process = Int32(String(decoding: bytes.dropLast(), as: UTF8.self)),
+            let locks = try? Directory("/proc").open("locks").read(limit: 1 << 20)
+        else { return nil }
+        let isHeld: Bool = String(decoding: locks, as: UTF8.self).split(separator: "\n").contains {
+            let fields: [Substring] = $0.split(separator: " ")
+            return fields.count > 5 && fields[4] == "\(process)" && fields[5].hasSuffix(":\(inode)")
+        }
+        return isHeld ? process : nil
+    }
+
     /// The file that is locked.
     package var path: String { file.path }
 }
@@ -63,7 +79,7 @@ extension InstanceLockError: CustomStringConvertible {
         switch self {
         case .held(let process, _) where process > 0:
             "process \(process) is already running a node with this identity; stop it with "
-                + "'huddle down', or use a different HOME for this node"
+                + "'huddle down' or 'kill \(process)', or use a different HOME for this node"
         case .held(_, let path):
             "another process is already running a node with this identity (lock file: '\(path)')"
         case .system(let error):

@@ -12,12 +12,15 @@ package enum LocalRoom {
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(EligibilityDiagnosis) -> Node {
         guard let places = Places.ofUser else { throw .noRoom }
-        struct Invite: Decodable { let link: String }
-        let link: String
+        struct Invite: Decodable {
+            let link: String
+            let interfaces: Set<String>?
+        }
+        let invite: Invite
         do throws(ControlFailure) {
             let client = try ControlClient(path: places.controlSocket)
             let reply = try client.answer(to: client.send("invite.open"), within: .seconds(5))
-            link = try reply.decode(Invite.self).link
+            invite = try reply.decode(Invite.self)
         } catch {
             if ["notRunning", "noRoom"].contains(error.code) { throw .noRoom }
             throw .refused(error.message)
@@ -25,12 +28,13 @@ package enum LocalRoom {
         do {
             var configuration = configuration(places, adapt)
             // A room that stays on this machine is entered the same way.
-            if InviteLink(link)?.addresses.allSatisfy(\.isLoopback) == true {
+            if InviteLink(invite.link)?.addresses.first?.isLoopback == true {
                 configuration.reach = .loopback
             }
+            configuration.interfaces = configuration.interfaces ?? invite.interfaces
             let node = try await Node.start(configuration)
             do {
-                _ = try await node.join(Invitation(link))
+                _ = try await node.join(Invitation(invite.link))
             } catch {
                 await node.stop()
                 throw error

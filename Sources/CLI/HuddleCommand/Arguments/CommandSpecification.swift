@@ -107,3 +107,16 @@ let directionOption: OptionSpecification = .value(
     "which packets are affected: out, in or both",
     choices: ["out", "in", "both"]
 )
+let portOption: OptionSpecification = .value(
+    "--port",
+    "PORT",
+    "UDP data port (default: the previous one, or one of 18518-18525)"
+)
+let interfaceOption: OptionSpecification = .value(
+    "--interface",
+    "NAME",
+    "use only this network interface",
+    repeatable: true
+)
+
+func atOption(_ summary: String) -> OptionSpecification { .value("--at", "HOST[:PORT]", summary) }

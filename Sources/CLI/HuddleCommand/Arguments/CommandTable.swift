@@ -42,6 +42,9 @@ let commandTable: [CommandSpecification] = [
         operandCount: 1...250,
         options: [
             .value("--join", "CODE|LINK", "join other viewers with an invitation"),
+            atOption("with --join: also look for the host here"),
+            portOption,
+            interfaceOption,
             .flag("--lead", "if you start the session, keep playback control to yourself"),
             .value(
                 "--wait-for",
@@ -79,6 +82,8 @@ let commandTable: [CommandSpecification] = [
                 + "side of a partition accepts writes, and the sides merge when they reconnect. "
                 + "With 'majority', only a side with more than half of the members accepts "
                 + "writes.",
+            "With --join-file, the node joins only if it has no room with others, so the command can "
+                + "be repeated; with --detach, also while the node is running.",
             "See 'huddle fault --help' for the syntax of --fault.",
         ],
         examples: [
@@ -99,7 +104,14 @@ let commandTable: [CommandSpecification] = [
                 "continue without a majority after this time, such as 30s"
             ),
             .value("--name", "NAME", "set and remember the display name (default: user@host)"),
-            .value("--port", "PORT", "UDP data port (default: any free port)"),
+            .value(
+                "--join-file",
+                "FILE",
+                "join with the link or code in this file, unless in a room"
+            ),
+            atOption("also look for members or the inviting node here"),
+            portOption,
+            interfaceOption,
             .value("--fault", "TEXT", "inject faults into outgoing packets", repeatable: true),
             .value("--metrics", "ADDRESS", "serve OpenMetrics at this local port or IP:PORT"),
             .flag("--detach", "run in the background; return when the node is ready"),
@@ -113,15 +125,20 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "invite",
-        summary: "create an invitation code and link for one guest",
+        summary: "create, list or revoke invitations",
         discussion: [
-            "The code and the link are one invitation. It expires after one use, 10 minutes "
-                + "or 5 wrong guesses."
+            "The code and the link are one invitation. It ends after its uses or its time, after "
+                + "5 wrong guesses, or when the node stops. A node can have 64 open."
         ],
+        examples: ["huddle invite --uses 20 --expires 2h"],
         options: [
+            .value("--uses", "N", "the number of guests, up to 1000 (default: 1)"),
+            .value("--expires", "TIME", "how long it lasts, up to 30d (default: 10min)"),
             .flag("--link", "print only the link"),
             .flag("--code", "print only the code"),
-            .flag("--wait", "wait until the guest has joined"),
+            .flag("--wait", "wait until all guests have joined"),
+            .flag("--list", "list the open invitations"),
+            .value("--revoke", "NUMBER|CODE|LINK", "cancel one invitation"),
             .flag("--close", "cancel all open invitations"),
             jsonOption,
         ],
@@ -134,16 +151,17 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "The inviting node is found by multicast on the local network. Where multicast "
                 + "is blocked, use the link or --at. To keep the invitation out of the process "
-                + "list, use --link-file or --link-fd, or omit the argument to be prompted."
+                + "list, use --link-file or --link-fd, or omit the argument to be prompted.",
+            "In a room, --at without an invitation reconnects to a member at that address.",
         ],
         examples: [
             "huddle join 07-4K9QXMC",
-            "huddle join 07-4K9QXMC --at 192.168.1.20:41002",
+            "huddle join 07-4K9QXMC --at ada.example.org",
             "huddle join --link-file ~/link.txt",
         ],
-        operandCount: 0...1,
+        operandCount: 0...10,
         options: [
-            .value("--at", "ADDRESS", "also try the inviting node at this IP address and port"),
+            atOption("also look for the inviting node here"),
             .value("--link-file", "FILE", "read the link or code from a file"),
             .value("--link-fd", "N", "read the link or code from a file descriptor"),
             jsonOption,
@@ -161,6 +179,16 @@ let commandTable: [CommandSpecification] = [
         summary: "show each peer's address, round-trip time and loss",
         options: [jsonOption],
         body: PeersCommand.run
+    ),
+    CommandSpecification(
+        name: "doctor",
+        summary: "check the network and the node, and suggest fixes",
+        discussion: [
+            "Checks interfaces, multicast, the firewall, socket buffers, versions and the path to "
+                + "each peer. Exits with 1 if it finds a problem; warnings do not change the status."
+        ],
+        options: [jsonOption],
+        body: DoctorCommand.run
     ),
     CommandSpecification(
         name: "sessions",

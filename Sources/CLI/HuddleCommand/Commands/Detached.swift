@@ -42,7 +42,7 @@ enum Detached {
         log: String,
         asJSON: Bool
     ) throws(Failure) -> Int32 {
-        let line = readLine(descriptor, within: .seconds(30))
+        let line = readLine(descriptor, within: .seconds(60))
         guard let line, let answer = try? ControlReply(line) else {
             child.signal(SIGTERM)
             throw Failure(

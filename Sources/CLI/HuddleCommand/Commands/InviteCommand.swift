@@ -1,50 +1,131 @@
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshCrypto
+import MeshFaults
 
-/// `huddle invite`: a code and a link for one guest.
+/// `huddle invite`: opens, lists and closes invitations.
 enum InviteCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        try checkOptions(invocation)
+        let uses: Int? = try invocation.number("--uses", in: Invite.useLimits)
+        let seconds: Int? = try lifetime(invocation)
         let client = try invocation.connect()
-        if invocation.has("--close") {
-            try client.ask(.closeInvites)
-            Terminal.print(invocation.wantsJSON ? "{}" : "all invitations are closed")
+        if invocation.has("--list") {
+            try invocation.show(client.ask(.listInvites), table)
             return ExitCode.success
         }
-        guard !(invocation.has("--code") && invocation.has("--link")) else {
-            throw .usage("--code and --link cannot be used together", command: "invite")
+        if invocation.has("--close") || invocation.has("--revoke") {
+            let slot: Int? = try invocation.value("--revoke").map { text throws(Failure) in
+                try Self.slot(of: text, among: client.ask(.listInvites).decode())
+            }
+            try client.ask(.closeInvites(slot: slot))
+            let text: String =
+                slot.map { "invitation \($0) is closed" } ?? "all invitations are closed"
+            Terminal.print(invocation.wantsJSON ? "{}" : text)
+            return ExitCode.success
         }
         let waits = invocation.has("--wait")
         if waits { try client.ask(.subscribe(topic: "invites")) }
-        let reply = try client.ask(.openInvite)
+        let reply = try client.ask(.openInvite(uses: uses, seconds: seconds))
         let answer: InviteInfo = try reply.decode()
-        let code = answer.code.printable
-        let link = answer.link.printable
         if invocation.wantsJSON {
             Terminal.print(reply.json)
         } else if invocation.has("--link") {
-            Terminal.print(link)
+            Terminal.print(answer.link.printable)
         } else if invocation.has("--code") {
-            Terminal.print(code)
+            Terminal.print(answer.code.printable)
         } else {
-            let minutes = (answer.secondsLeft + 59) / 60
-            Terminal.print("Run this on the other machine within \(minutes) minutes:")
-            Terminal.print()
-            Terminal.print("    huddle join \(Style.bold(code))")
-            Terminal.print()
-            Terminal.print("The invitation admits one guest, who can also use this link:")
-            Terminal.print()
-            // A shell takes '&' and '?' for its own.
-            Terminal.print("    huddle join '\(link)'")
-            if Terminal.hasColor, let code = QRCode(encoding: link), code.columns <= terminalWidth()
-            {
-                Terminal.print()
-                Terminal.print(code.text)
-            }
+            explain(answer)
         }
-        guard waits else { return ExitCode.success }
-        return try wait(client, slot: answer.slot, asJSON: invocation.wantsJSON)
+        for _ in 0..<(waits ? answer.usesLeft ?? 1 : 0) {
+            let status: Int32 = try wait(client, slot: answer.slot, asJSON: invocation.wantsJSON)
+            guard status == ExitCode.success else { return status }
+        }
+        return ExitCode.success
+    }
+
+    private static func checkOptions(_ invocation: Invocation) throws(Failure) {
+        let exclusive: [[String]] =
+            [["--code", "--link"], ["--list", "--close", "--revoke", "--uses"]]
+            + [["--list", "--close", "--revoke", "--expires"]]
+        guard
+            let given = exclusive.map({ $0.filter(invocation.has) }).first(where: { $0.count > 1 })
+        else { return }
+        throw .usage("\(given[0]) and \(given[1]) cannot be used together", command: "invite")
+    }
+
+    /// The seconds that `--expires` names.
+    private static func lifetime(_ invocation: Invocation) throws(Failure) -> Int? {
+        guard let text = invocation.value("--expires") else { return nil }
+        let units: [Substring: Double] = ["s": 1, "m": 60, "min": 60, "h": 3600, "d": 86_400]
+        guard let match = text.lowercased().trimmed.wholeMatch(of: /([0-9.]{1,9}) ?([a-z]+)/),
+            let number = Double(match.1), let unit = units[match.2],
+            Invite.lifetimeLimits.contains(.seconds(number * unit))
+        else {
+            throw .usage(
+                "--expires takes a time from 1s to 30d, such as 90min, not '\(text.printable)'",
+                command: "invite"
+            )
+        }
+        return Int(number * unit)
+    }
+
+    /// Finds an invitation by its number, code or link.
+    private static func slot(of text: String, among list: InviteList) throws(Failure) -> Int {
+        let found: InviteInfo? = list.invites.first {
+            $0.slot == Int(text) || $0.code == InviteCode(text)?.text
+                || $0.link.prefix(57) == text.prefix(57)
+        }
+        if let found { return found.slot }
+        throw Failure(
+            "noMatch",
+            "no open invitation of this node has that number, code or link",
+            hint: "run 'huddle invite --list'"
+        )
+    }
+
+    private static func timeLeft(_ invite: InviteInfo) -> String {
+        let units: [(seconds: Int64, name: String)] = [
+            (86_400, "days"), (3600, "hours"), (60, "minutes"),
+        ]
+        let (seconds, name): (Int64, String) =
+            units.first { invite.secondsLeft >= $0.seconds * 19 / 10 } ?? (1, "seconds")
+        return "\(max((invite.secondsLeft + seconds / 2) / seconds, 1)) \(name)"
+    }
+
+    private static func table(_ list: InviteList) -> String {
+        guard !list.invites.isEmpty else { return "no open invitations" }
+        var grid: Grid = Grid(["number", "code", "uses left", "expires in"])
+        for invite in list.invites {
+            grid.add([
+                "\(invite.slot)", invite.code.printable, "\(invite.usesLeft ?? 1)",
+                timeLeft(invite),
+            ])
+        }
+        return grid.text
+    }
+
+    private static func explain(_ invite: InviteInfo) {
+        let uses: Int = invite.usesLeft ?? 1
+        let link: String = invite.link.printable
+        Terminal.print(
+            "Run this on \(uses == 1 ? "the other" : "each guest's") machine within \(timeLeft(invite)):"
+        )
+        Terminal.print()
+        Terminal.print("    huddle join \(Style.bold(invite.code.printable))")
+        Terminal.print()
+        Terminal.print(
+            "The invitation admits \(uses == 1 ? "one guest" : "\(uses) guests"), who can also use this link:"
+        )
+        Terminal.print()
+        // A shell takes '&' and '?' for its own.
+        Terminal.print("    huddle join '\(link)'")
+        if Terminal.hasColor, let code = QRCode(encoding: link), code.columns <= terminalWidth() {
+            Terminal.print()
+            Terminal.print(code.text)
+        }
     }
 
     private static func wait(

@@ -7,6 +7,18 @@ import HuddleControl
 enum JoinCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        let addresses: [String] = try invocation.peerAddresses().map(\.description)
+        if !addresses.isEmpty, invocation.operands.isEmpty, !invocation.has("--link-file"),
+            !invocation.has("--link-fd"),
+            let status: Status = try? invocation.ask(.status).decode(),
+            status.room?.phase == .joined, status.room?.isUnused != true
+        {
+            return try show(
+                invocation.ask(.dialMembers(addresses: addresses)),
+                "reconnected to",
+                invocation
+            )
+        }
         let target = try secret(invocation)
         overwriteArguments()
         // A typing error needs no node, and sends nothing.
@@ -23,7 +35,7 @@ enum JoinCommand {
         do {
             client = try invocation.connect()
         } catch {
-            guard error.code == "notRunning" else { throw error }
+            guard error.code == "notRunning", error.details == nil else { throw error }
             throw Failure(
                 "notRunning",
                 "cannot join: no node is running",
@@ -34,12 +46,26 @@ enum JoinCommand {
             )
         }
         if !invocation.wantsJSON { Terminal.log("looking for the room…") }
-        let request: Request = .joinRoom(target: target, at: invocation.value("--at"))
-        try invocation.show(client.ask(request, within: .seconds(60))) { (answer: EnteredRoom) in
-            "\(Style.green("✓")) joined room \(Style.bold(answer.room.printable)) with "
+        let request: Request = .joinRoom(target: target, addresses: addresses)
+        return try show(client.ask(request, within: .seconds(60)), "joined", invocation)
+    }
+
+    private static func show(
+        _ reply: ControlReply,
+        _ verb: String,
+        _ invocation: Invocation
+    ) throws(Failure) -> Int32 {
+        try invocation.show(reply) { (answer: EnteredRoom) in
+            "\(Style.green("✓")) \(verb) room \(Style.bold(answer.room.printable)) with "
                 + (answer.members ?? []).joined(separator: ", ").printable
         }
+        warn(storeFailure: try reply.decode(EnteredRoom.self).storeFailure)
         return ExitCode.success
+    }
+
+    static func warn(storeFailure: String?) {
+        guard let (message, fix) = storeFailure.map(Status.warning) else { return }
+        Terminal.log("huddle: \(message.printable)\n        \(fix)")
     }
 
     /// What was typed: an operand, a file's content, a descriptor's, or the answer to the prompt.
@@ -51,7 +77,8 @@ enum JoinCommand {
         guard sources.count <= 1 else {
             throw .usage("specify only one of CODE, --link-file and --link-fd", command: "join")
         }
-        if let word = invocation.operands.first {
+        if !invocation.operands.isEmpty {
+            let word: String = invocation.operands.joined(separator: " ")
             try refuseReusableLink(word, command: "join")
             return word
         }
@@ -76,7 +103,7 @@ enum JoinCommand {
         return line
     }
 
-    private static func readFile(_ path: String) throws(Failure) -> String {
+    static func readFile(_ path: String) throws(Failure) -> String {
         guard let descriptor = openForReading(path) else {
             throw Failure(
                 "file",
@@ -97,15 +124,15 @@ enum JoinCommand {
                 exit: ExitCode.usage
             )
         }
-        let text = String(decoding: bytes, as: UTF8.self)
-        let line = text.split(whereSeparator: \.isNewline).first.map(String.init) ?? ""
-        return line.trimmed
+        let text = String(decoding: bytes, as: UTF8.self).trimmingPrefix("\u{feff}")
+        return text.split(whereSeparator: \.isNewline).map { String($0).trimmed }
+            .first { !$0.isEmpty && !$0.hasPrefix("#") } ?? ""
     }
 
     /// Throws if a word of the command line is a secret that lasts.
     static func refuseReusableLink(_ word: String, command: String) throws(Failure) {
         let isReusable = word.contains("?u=0") || word.contains("&u=0")
-        guard word.hasPrefix("huddle:"), isReusable else { return }
+        guard isReusable else { return }
         overwriteArguments()
         throw .usage(
             "a reusable link is a long-lived secret and cannot be passed as an argument, "

@@ -24,6 +24,9 @@ enum StatusCommand {
                     + "\(node.protocolVersion ?? 0)"
             )
         }
+        lines += status.warnings.map {
+            "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"
+        }
         guard let room = status.room else {
             lines.append(
                 "\(label("room"))none; run 'huddle join CODE', or 'huddle down' and 'huddle "

@@ -15,8 +15,18 @@ enum UpCommand {
             guard ProcessHardening.endWithParent(parent) else { return ExitCode.failure }
         }
         // Who passes a descriptor keeps stderr in a file: this is a node in the background.
-        if invocation.has("--ready-descriptor") { Terminal.stampLog() }
+        if invocation.has("--ready-descriptor") { Terminal.stampLog(file: Places.ofUser?.log) }
         let configuration = try configuration(invocation)
+        if let file = try JoinFile(invocation), invocation.has("--detach"),
+            let client = try? invocation.connect()
+        {
+            let greeting: Greeting = try file.join(through: client, at: invocation.peerAddresses())
+            Terminal.print(
+                invocation.wantsJSON
+                    ? JSON(encoding: greeting).description : greeting.text(isForeground: false)
+            )
+            return ExitCode.success
+        }
         guard !invocation.has("--detach") else { return try Detached.start(invocation) }
         do {
             return try await serve(invocation, configuration)
@@ -39,6 +49,7 @@ enum UpCommand {
         }
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
+        configuration.interfaces = try invocation.interfaces()
         guard !(invocation.has("--room") && invocation.has("--no-room")) else {
             throw .usage("--room and --no-room are mutually exclusive", command: "up")
         }
@@ -83,10 +94,11 @@ enum UpCommand {
         if let name = invocation.value("--name") {
             RememberedName.save(name, configuration.places)
         }
+        await RoomLog(node: node) { Terminal.log($0.printable) }.start()
         let ending = Ending()
         let path = try ControlSocketPath.path(invocation)
         let server: ControlServer
-        let greeting: Greeting
+        var greeting: Greeting
         var metrics: MetricsServer?
         defer { withExtendedLifetime(metrics) {} }
         do throws(Failure) {
@@ -102,6 +114,8 @@ enum UpCommand {
             )
             try await server.start()
             greeting = try await enterRoom(invocation, node)
+            await node.finishSaving()
+            greeting.storeFailure = await node.storeFailure
             let isUnused = await node.wasAlwaysAlone
             if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
                 await server.noteUnused(room: room)
@@ -143,11 +157,18 @@ enum UpCommand {
         var greeting = Greeting(node: node)
         guard !invocation.has("--no-room") else { return greeting }
         let policy = try policy(invocation)
+        let addresses: [SocketAddress] = try invocation.peerAddresses()
+        if let file = try JoinFile(invocation), (try? await node.hasSharedRoom()) == false {
+            let room: Room = try await file.join(node, at: addresses)
+            (greeting.room, greeting.hasJoined) = (await node.nameOfRoom, true)
+            greeting.others = await room.members.filter { !$0.isLocal && $0.isPresent }.map(\.name)
+            return greeting
+        }
         do {
             if let name = invocation.value("--room") {
                 greeting.room = try await node.createRoom(named: name, policy: policy).name
                 greeting.isNew = true
-            } else if let room = try await node.resumeRoom() {
+            } else if let room = try await node.resumeRoom(at: addresses) {
                 greeting.room = await node.nameOfRoom
                 greeting.others = await room.members.filter { !$0.isLocal && $0.isPresent }.map(
                     \.name
@@ -163,58 +184,6 @@ enum UpCommand {
             greeting.room = nil
         }
         return greeting
-    }
-}
-
-/// What a node says when it is up.
-struct Greeting: Codable, Sendable {
-    var name: String
-    var fingerprint: String
-    var port: UInt16
-    var pid: Int32 = getpid()
-    @Nullable var room: String?
-    var isNew = false
-    var others: [String] = []
-
-    init(node: Node) {
-        name = node.configuration.displayName
-        fingerprint = node.id.fingerprint
-        port = node.port
-    }
-
-    /// The first line of a background node's log.
-    var logLine: String {
-        let place = room.map { isNew ? "new room \($0.printable)" : "room \($0.printable)" }
-        return
-            "\(name.printable) is up: \(fingerprint.prefix(8)), UDP \(port), pid \(pid), "
-            + (place ?? "no room")
-    }
-
-    func text(isForeground: Bool) -> String {
-        let short = fingerprint.prefix(8)
-        var head = "\(Style.green("✓")) \(Style.bold(name.printable)) is up"
-        head += "  \(short)  UDP \(port)"
-        if !isForeground { head += "  pid \(pid)" }
-        var lines = [head]
-        if let room {
-            let shown = Style.bold(room.isEmpty ? "(name not known yet)" : room.printable)
-            if isNew {
-                lines.append("  new room \(shown); run 'huddle invite' to invite others")
-            } else if others.isEmpty {
-                lines.append("  resumed room \(shown); no other members are reachable yet")
-            } else {
-                let names = others.map(\.printable).joined(separator: ", ")
-                lines.append("  resumed room \(shown) with \(names)")
-            }
-        } else {
-            lines.append("  not in a room; join one with 'huddle join CODE'")
-        }
-        if isForeground {
-            lines.append(
-                Style.dim("  press Ctrl-C to stop; run other commands in another terminal")
-            )
-        }
-        return lines.joined(separator: "\n")
     }
 }
 

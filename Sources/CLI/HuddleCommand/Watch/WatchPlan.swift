@@ -19,6 +19,8 @@ struct WatchPlan {
     let name: String
     var faults: LinkConditions?
     let isOnLoopback: Bool
+    let port: UInt16
+    let interfaces: Set<String>?
     let isPrivate: Bool
     let isLeadOnly: Bool
     let wantsJSON: Bool
@@ -28,6 +30,8 @@ struct WatchPlan {
         for target in targets { try Self.check(target) }
         wantsJSON = invocation.wantsJSON
         isOnLoopback = invocation.has("--loopback")
+        port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
+        interfaces = try invocation.interfaces()
         isPrivate = invocation.has("--private")
         isLeadOnly = invocation.has("--lead")
         name = try RememberedName.chosen(invocation, try ControlSocketPath.places())
@@ -57,11 +61,17 @@ struct WatchPlan {
     }
 
     private static func invitation(_ invocation: Invocation) throws(Failure) -> Invitation? {
-        guard let text = invocation.value("--join") else { return nil }
+        guard let text = invocation.value("--join") else {
+            if invocation.has("--at") { throw .usage("--at requires --join", command: "watch") }
+            return nil
+        }
+        let addresses: [SocketAddress] = try invocation.peerAddresses()
         try JoinCommand.refuseReusableLink(text, command: "watch")
         overwriteArguments()
         do {
-            return try Invitation(text)
+            var invitation: Invitation = try Invitation(text)
+            invitation.addresses = addresses
+            return invitation
         } catch {
             throw Failure(error)
         }

@@ -14,6 +14,7 @@ struct WatchRoom {
         let adapt = { (configuration: inout NodeConfiguration) in
             configuration.name = plan.name
             configuration.faults = plan.faults
+            (configuration.port, configuration.interfaces) = (plan.port, plan.interfaces)
             if plan.isOnLoopback { configuration.reach = .loopback }
         }
         if let invitation = plan.invitation { return try await join(invitation, adapt) }

@@ -30,12 +30,19 @@ extension Watcher {
         )
     }
 
-    /// Prints what lets one more person in.
+    /// Prints the party's invitation, and opens one if there is none.
     func invite() async {
         do {
-            let invite = try await place.room.invite()
+            // A room made for the film ends with it; another room outlasts its guests' visit.
+            let lifetime: Duration = .seconds(place.isNew ? 12 * 3600 : 600)
+            let invite: Invite =
+                if let open = await place.room.invites.first { open } else {
+                    try await place.room.invite(uses: Limits.members - 1, lifetime: lifetime)
+                }
             screen.say("To join, others run this with their own copy of the file:")
             screen.say("    huddle watch FILE --join \(Style.bold(invite.code))")
+            screen.say("Where the code is not found, they use the link:")
+            screen.say("    huddle watch FILE --join '\(invite.link)'")
             screen.tell("invite", ["code": .string(invite.code), "link": .string(invite.link)])
         } catch {
             screen.note(error.description, style: .yellow)
@@ -48,8 +55,6 @@ extension Watcher {
         for await update in updates {
             switch update {
             case .view(let view): leader = view.leader
-            // A code lets one person in; there may be more to come.
-            case .inviteUsed where place.isNew: await invite()
             // Not renewed by itself: whoever guesses would get as many tries as they like.
             case .inviteBurned(_, let reason):
                 screen.note("the code is no longer valid: \(reason); press i for a new one")

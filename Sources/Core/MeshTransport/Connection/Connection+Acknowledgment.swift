@@ -36,7 +36,9 @@ extension Connection {
             }
         }
         spaces[space].acknowledged.trim(to: 4 * Frame.acknowledgmentRanges)
-        let advance: UInt64 = previous.map { max(largest, $0) - $0 } ?? arrived
+        let offPath: Int = spaces[space].offPath.count { $0 <= largest }
+        if offPath > 0 { spaces[space].offPath.removeFirst(offPath) }
+        let advance: UInt64 = previous.map { max(largest, $0) - $0 - UInt64(offPath) } ?? arrived
         meter.record(sent: advance, arrived: arrived, now: now)
         if isLargestNew, let largestTime {
             let delay = min(Duration.microseconds(Int64(min(frame.delay, 1 << 40))), peerDelay)
@@ -46,7 +48,10 @@ extension Connection {
         }
         detectLost(space, &samples, now: now)
         note(samples.all)
-        if let newest { delivered(&samples, newest, now: now) }
+        if let newest {
+            unacknowledgedSince = nil
+            delivered(&samples, newest, now: now)
+        }
         spaces[space].prune(before: now - roundTrip.smoothed * 2 - .milliseconds(20))
     }
 

@@ -100,6 +100,7 @@ extension Connection {
         spaces[space].largestSent = number
         guard draft.elicits else { return }
         isPingOwed = false
+        if unacknowledgedSince == nil, !draft.isPathProbe { unacknowledgedSince = now }
         if probesAllowed > 0 {
             probesAllowed -= 1
             // A second probe leaves even if there is nothing to repeat.

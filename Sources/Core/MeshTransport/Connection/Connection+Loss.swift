@@ -124,6 +124,31 @@ extension Connection {
         }
     }
 
+    /// Starts again on a new path, and resends what was in flight (RFC 9000 §9.4).
+    mutating func migrate(now: Instant) {
+        for index in spaces.indices {
+            abandonFlight(in: index, now: now)
+            spaces[index].sent.removeAll()
+            spaces[index].frames = SentFrames()
+        }
+        path = PathSearch()
+        resizePackets()
+        congestion = Drift(packetBytes: packetBytes, now: now)
+        background = Drift(packetBytes: packetBytes, share: Drift.backgroundShare, now: now)
+        roundTrip = RoundTripEstimator()
+        pacer = Pacer(packetBytes: packetBytes, now: now)
+        (unacknowledgedSince, probeCount, isPingOwed) = (nil, 0, true)
+    }
+
+    var health: PathManager.Health {
+        mutating get {
+            PathManager.Health(
+                unacknowledgedSince: unacknowledgedSince,
+                probeTimeout: roundTrip.probeTimeout(peerDelay: peerDelay)
+            )
+        }
+    }
+
     // MARK: Probes
 
     /// How long to wait for an acknowledgment before a probe leaves.
@@ -174,12 +199,16 @@ extension Connection {
     private mutating func abandonFormerSpaces(now: Instant) {
         for space in spaces.indices
         where spaces[space].identifier != currentSpace && spaces[space].inFlightCount > 0 {
-            for place in 0..<spaces[space].sent.count
-            where spaces[space].sent[place]?.state == .inFlight {
-                declareLost(place, space, now: now)
-            }
-            spaces[space].lossTime = nil
+            abandonFlight(in: space, now: now)
         }
+    }
+
+    private mutating func abandonFlight(in space: Int, now: Instant) {
+        for place in 0..<spaces[space].sent.count
+        where spaces[space].sent[place]?.state == .inFlight {
+            declareLost(place, space, now: now)
+        }
+        spaces[space].lossTime = nil
     }
 
     private mutating func probe(_ count: Int) -> Bool {

@@ -97,7 +97,7 @@ extension Connection {
         case .close(let reason, let text):
             abandon()
             events.append(.closedByPeer(reason, text: text))
-        case .authentication, .grant, .pathChallenge, .pathResponse, .relay:
+        case .authentication, .grant, .pathChallenge, .pathResponse, .relay, .addresses:
             events.append(.endpointFrame(frame))
         case .ping, .padding, .unknown, .message, .fast: return
         }

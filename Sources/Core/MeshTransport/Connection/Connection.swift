@@ -101,6 +101,8 @@ package struct Connection: Sendable {
     var peerDelay: Duration = .milliseconds(5)
     var lastSent: Instant
     var isPingOwed = false
+    /// When the first packet since the last acknowledgment left.
+    var unacknowledgedSince: Instant?
 
     // Out.
     var outgoing = ChannelTable<OutgoingChannel>()
@@ -234,12 +236,7 @@ package struct Connection: Sendable {
             for other in spaces where other.identifier != space {
                 retire(space: other.identifier, now: now)
             }
-            path = PathSearch()
-            resizePackets()
-            congestion = Drift(packetBytes: packetBytes, now: now)
-            background = Drift(packetBytes: packetBytes, share: Drift.backgroundShare, now: now)
-            roundTrip = RoundTripEstimator()
-            pacer = Pacer(packetBytes: packetBytes, now: now)
+            migrate(now: now)
             enqueue(.resume(from: 0))
         }
         _ = spaceIndex(space)
@@ -264,6 +261,14 @@ package struct Connection: Sendable {
     package mutating func skip(space: UInt32, number: UInt64) {
         let index = spaceIndex(space)
         spaces[index].largestSent = max(spaces[index].largestSent ?? number, number)
+    }
+
+    /// Leaves a skipped packet out of the loss figure, because it went on another path.
+    mutating func excludeFromLoss(space: UInt32, number: UInt64) {
+        let index: Int = spaceIndex(space)
+        _ = spaces[index].acknowledged.insert(number...number)
+        spaces[index].acknowledged.trim(to: 4 * Frame.acknowledgmentRanges)
+        spaces[index].offPath = spaces[index].offPath.suffix(255) + [number]
     }
 
     mutating func knownSpace(_ space: UInt32) -> Int? {

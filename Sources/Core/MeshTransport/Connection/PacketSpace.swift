@@ -98,6 +98,8 @@ struct PacketSpace: Sendable {
     var largestAcknowledged: UInt64?
     /// What the peer acknowledged, so that only news are looked at.
     var acknowledged = NumberRanges()
+    /// The packets above the largest acknowledged one that were sent on other paths.
+    var offPath: [UInt64] = []
     /// No packet below this number is in flight.
     var lowestInFlight: UInt64 = 0
     /// When the next packet counts as lost by time.

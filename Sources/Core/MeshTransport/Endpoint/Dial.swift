@@ -32,7 +32,11 @@ final class Dial {
     let expected: NodeID?
     let mode: HandshakeMode
     let code: InviteCode?
-    let address: SocketAddress
+    /// Its local address is known once the responder has answered.
+    var path: NetworkPath
+    var address: SocketAddress { path.remote }
+    /// Whether only a beacon names the address, so that the amplification limit applies.
+    var isLimited: Bool = false
     /// Our index; the same after a RETRY.
     let index: UInt32
     let clientNonce: ClientNonce
@@ -77,12 +81,18 @@ final class Dial {
         self.code = code
         self.invite = invite
         self.keys = keys
-        self.address = address
+        path = NetworkPath(address)
         self.index = index
         self.clientNonce = clientNonce
         self.resend = resend
         started = now
         phase = mode == .code ? .hello : .first
+    }
+
+    /// Whether both dials try different addresses of one responder, with the same keys.
+    func isSibling(of other: Dial) -> Bool {
+        guard self !== other, mode == other.mode, expected == other.expected else { return false }
+        return mode == .member ? expected != nil : keys?.invite == other.keys?.invite
     }
 
     /// When to look at the dial again.
@@ -113,7 +123,7 @@ final class KeyBox {
 /// A handshake that this side answered, before its initiator has proved itself.
 final class HalfOpen {
     let handshake: ResponderHandshake
-    let source: SocketAddress
+    let source: NetworkPath
     /// The mac1 of its HS1: the same again is answered by the same HS2.
     let firstMAC: [UInt8]
     /// When its HS1 came last.
@@ -123,7 +133,7 @@ final class HalfOpen {
 
     init(
         _ handshake: consuming ResponderHandshake,
-        source: SocketAddress,
+        source: NetworkPath,
         firstMAC: [UInt8],
         now: Instant
     ) {

@@ -8,7 +8,7 @@ extension Endpoint {
     /// HELLO: a cookie, while an invite of that slot is open.
     mutating func receiveHello(
         _ datagram: RawSpan,
-        from source: SocketAddress,
+        from source: NetworkPath,
         now: Instant
     ) {
         guard let hello = wellFormed(try? HelloMessage(datagram)),
@@ -36,7 +36,7 @@ extension Endpoint {
     /// HS1, in the order of `10-security.md` §5.
     mutating func receiveFirst(
         _ datagram: RawSpan,
-        from source: SocketAddress,
+        from source: NetworkPath,
         now: Instant
     ) {
         guard let message = wellFormed(try? FirstMessage(datagram)),
@@ -73,7 +73,7 @@ extension Endpoint {
                 index: indices.unused(from: &secrets),
                 node: node
             )
-            makeRoom(for: source, now: now)
+            makeRoom(for: source.remote, now: now)
             let second = handshake.second
             let index = handshake.index
             let entry = HalfOpen(handshake, source: source, firstMAC: mac, now: now)
@@ -88,14 +88,14 @@ extension Endpoint {
     /// HS3: who is there, may it come in, then keys and our own AUTH.
     mutating func receiveThird(
         _ datagram: RawSpan,
-        from source: SocketAddress,
+        from source: NetworkPath,
         now: Instant
     ) {
         guard let message = wellFormed(try? LaterMessage(datagram)) else { return }
         let mac = Mac1.of(datagram)
         switch indices[message.header.receiverIndex] {
         case .halfOpen(let entry)?:
-            guard isFrom(source, expected: entry.source) else { return }
+            guard isFrom(source.remote, expected: entry.source.remote) else { return }
             guard message.header.senderIndex == entry.handshake.remoteIndex,
                 message.header.mode == entry.handshake.keys.mode
             else {
@@ -112,7 +112,7 @@ extension Endpoint {
             // A repeated HS3 splits nothing: the AUTH once more, while the initiator lacks it.
             statistics.repeatedHandshakes += 1
             guard keys.role == .responder, !keys.isConfirmed, keys.thirdMAC == mac,
-                keys.address == source
+                keys.path == source
             else { return }
             sendProof(under: keys, now: now)
         case .dial?, nil:
@@ -137,7 +137,6 @@ extension Endpoint {
                 statistics.tooEarly += 1
                 return
             }
-            invites[index].nextTry = now + configuration.guessSpacing
         }
         do {
             let accepted = try entry.handshake.accept(
@@ -148,7 +147,9 @@ extension Endpoint {
                 limits: configuration.keyLimits,
                 slab: slab
             )
-            guard !yieldsToOwnDial(accepted.peer.nodeID, at: entry.source, now: now) else { return }
+            guard !yieldsToOwnDial(accepted.peer.nodeID, at: entry.source.remote, now: now) else {
+                return
+            }
             guard keys.mode != .member || isAllowed(accepted.peer.nodeID) else {
                 entry.held = (message, mac, now + configuration.rosterHold)
                 return
@@ -156,7 +157,7 @@ extension Endpoint {
             finish(entry, accepted, mac: mac, now: now)
         } catch .ownIdentity {
             if selfAddresses.count >= 16 { selfAddresses.removeFirst() }
-            selfAddresses.append(entry.source)
+            selfAddresses.append(entry.source.remote)
             drop(entry, now: now)
         } catch {
             statistics.forgedHandshakes += 1
@@ -189,7 +190,7 @@ extension Endpoint {
             peer: claim,
             mode: mode,
             role: .responder,
-            address: entry.source,
+            path: entry.source,
             space: peer?.takeSpace() ?? 0,
             resend: resendTimer(now: now),
             now: now
@@ -200,14 +201,15 @@ extension Endpoint {
         indices.assign(index, to: .keys(keys))
         if let peer {
             if mode != .member, let position = inviteIndex(of: entry.handshake.keys) {
-                // Recorded before DATA 0 leaves: a single-use invite admits one node.
+                // Recorded before DATA 0 leaves: an invite admits no more nodes than it has uses.
                 let invite = invites[position]
-                burn(invite.id, now: now)
+                invites[position].usesLeft -= 1
+                if invite.usesLeft == 1 { burn(invite.id, now: now) }
                 events.append(.inviteUsed(slot: invite.slot, by: claim.nodeID))
             }
             if let old = peer.next { forget(old, of: peer, now: now) }
             peer.next = keys
-            keys.dial = endOwnDials(to: claim.nodeID, at: entry.source, now: now)
+            keys.dial = endOwnDials(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
             // Refused after authentication only; nobody is displaced.
             keys.refusal = .roomFull

@@ -11,7 +11,7 @@ extension Endpoint {
         return true
     }
 
-    /// The keys of that mode whose mac1 fits; one room, four links, four invites are tried at most.
+    /// The keys of that mode whose mac1 fits; the room and each open invite are tried.
     func keys(of mode: HandshakeMode, fitting datagram: RawSpan) -> ModeKeys? {
         switch mode {
         case .member:
@@ -30,8 +30,8 @@ extension Endpoint {
     }
 
     /// Whether an HS1 is a late copy of one whose handshake is done.
-    func isFinished(_ mac: [UInt8], from source: SocketAddress) -> Bool {
-        func made(_ keys: PairKeys) -> Bool { keys.firstMAC == mac && keys.address == source }
+    func isFinished(_ mac: [UInt8], from source: NetworkPath) -> Bool {
+        func made(_ keys: PairKeys) -> Bool { keys.firstMAC == mac && keys.path == source }
         return peerTable.contains { $0.allKeys.contains(where: made) }
             || refused.contains(where: made)
     }
@@ -40,7 +40,7 @@ extension Endpoint {
     mutating func mayCost(
         _ message: FirstMessage,
         invite: InviteID,
-        from source: SocketAddress,
+        from source: NetworkPath,
         request: [UInt8],
         now: Instant
     ) -> Bool {
@@ -48,21 +48,21 @@ extension Endpoint {
         if message.cookie != .zero {
             let isValid = cookies.isValid(
                 message.cookie,
-                for: source,
+                for: source.remote,
                 clientNonce: message.clientNonce,
                 mode: message.mode,
                 invite: invite
             )
             if isValid {
                 // Only a source proven by its cookie is charged.
-                if sources.take(source, now: now) { return true }
+                if sources.take(source.remote, now: now) { return true }
                 statistics.overSourceRate += 1
                 return false
             }
             statistics.wrongCookie += 1
         }
         if message.mode == .member {
-            let live = peerTable.first { $0.isConnected && $0.address == source }
+            let live = peerTable.first { $0.isConnected && $0.address == source.remote }
             if let live, live.handshakes.take(now: now) { return true }
         }
         if message.mode != .code, cookieless.take(now: now) { return true }
@@ -88,7 +88,7 @@ extension Endpoint {
     }
 
     mutating func sendRetry(
-        to source: SocketAddress,
+        to source: NetworkPath,
         index: UInt32,
         clientNonce: ClientNonce,
         mode: HandshakeMode,
@@ -102,7 +102,7 @@ extension Endpoint {
         }
         cookies.rotate(now: now, from: &secrets)
         let cookie = cookies.cookie(
-            for: source,
+            for: source.remote,
             clientNonce: clientNonce,
             mode: mode,
             invite: invite
@@ -116,7 +116,8 @@ extension Endpoint {
     mutating func makeRoom(for source: SocketAddress, now: Instant) {
         func isSame(_ entry: HalfOpen) -> Bool {
             source.isLoopback
-                ? entry.source == source : entry.source.with(port: 0) == source.with(port: 0)
+                ? entry.source.remote == source
+                : entry.source.remote.with(port: 0) == source.with(port: 0)
         }
         func isOlder(_ left: HalfOpen, _ right: HalfOpen) -> Bool { left.touched < right.touched }
         let same = halfOpen.filter(isSame)

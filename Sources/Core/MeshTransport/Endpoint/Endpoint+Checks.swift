@@ -29,12 +29,12 @@ extension Endpoint {
     }
 
     /// The dial of ours that a RETRY or HS2 from `source` answers.
-    mutating func dial(answeredAt index: UInt32, from source: SocketAddress) -> Dial? {
+    mutating func dial(answeredAt index: UInt32, from source: NetworkPath) -> Dial? {
         guard case .dial(let dial)? = indices[index] else {
             statistics.unknownIndex += 1
             return nil
         }
-        return isFrom(source, expected: dial.address) ? dial : nil
+        return isFrom(source.remote, expected: dial.address) ? dial : nil
     }
 
     /// Whether a stranger's first message is not one of our own sent back; ends old invites.

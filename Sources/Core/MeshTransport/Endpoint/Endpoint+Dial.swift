@@ -14,8 +14,13 @@ extension Endpoint {
     /// A member dialled by its name that is connected and was heard lately is left alone, without an
     /// event; one that is silent is looked for at the new address, and its channels go on there.
     /// A second dial of a member at one address is the first.
+    /// `isLimited` says that only a beacon names the address.
     @discardableResult
-    package mutating func dial(_ target: DialTarget, now: Instant) -> DialID {
+    package mutating func dial(
+        _ target: DialTarget,
+        isLimited: Bool = false,
+        now: Instant
+    ) -> DialID {
         let id = DialID(number: nextDial)
         nextDial += 1
         let address = target.address
@@ -30,7 +35,13 @@ extension Endpoint {
             let same = dials.first {
                 $0.mode == .member && $0.address == address && $0.expected == name && $0.isAsked
             }
-            if let same { return same.id }
+            if let same {
+                same.isLimited = same.isLimited && isLimited
+                if same.resend.next == nil, !isAnswered(same.id) {
+                    send(same.bytes, of: same, now: now)
+                }
+                return same.id
+            }
         case .link(let link, _): expected = link.inviter
         case .code: break
         }
@@ -58,6 +69,7 @@ extension Endpoint {
                 address: address,
                 now: now
             )
+            dial.isLimited = isLimited
             begin(dial, now: now)
         case .link(let link, _):
             let dial = makeDial(
@@ -68,6 +80,7 @@ extension Endpoint {
                 address: address,
                 now: now
             )
+            dial.isLimited = isLimited
             begin(dial, now: now)
         case .code(let code, let invite, _):
             guard hasTries(of: code) else {
@@ -89,6 +102,7 @@ extension Endpoint {
                 invite: invite ?? .zero,
                 slot: code.slot
             )
+            dial.isLimited = isLimited
             dials.append(dial)
             indices.assign(dial.index, to: .dial(dial))
             send(hello.encode(), of: dial, now: now)
@@ -198,7 +212,14 @@ extension Endpoint {
     mutating func send(_ bytes: [UInt8], of dial: Dial, now: Instant) {
         dial.bytes = bytes
         dial.resend.restart(now: now)
-        outbox.append((dial.address, bytes))
+        transmit(dial)
+    }
+
+    mutating func transmit(_ dial: Dial) {
+        guard !dial.isLimited || amplification.spend(dial.bytes.count, on: dial.address) else {
+            return
+        }
+        outbox.append((dial.path, dial.bytes))
     }
 
     // MARK: Ends

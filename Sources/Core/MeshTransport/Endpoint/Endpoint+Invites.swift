@@ -5,10 +5,17 @@ extension Endpoint {
     /// What discovery must announce, in the order the invites were opened.
     package var openInvites: [InviteAnnouncement] { invites.map(\.announcement) }
 
-    /// Opens an invite for one guest: a code and a link, for ten minutes; using one burns both.
+    /// The open invites, with their secrets.
+    package var inviteDetails: [OpenInvite] { invites.map(\.summary) }
+
+    /// Opens an invite: a code and a link that together admit `uses` guests.
     ///
-    /// Throws `.noRoom` without a room to grant and `.tooMany` above four open invites.
-    package mutating func openInvite(now: Instant) throws(InviteError) -> OpenInvite {
+    /// Throws `.noRoom` without a room to grant and `.tooMany` above the limit of open invites.
+    package mutating func openInvite(
+        uses: Int = 1,
+        lifetime: Duration? = nil,
+        now: Instant
+    ) throws(InviteError) -> OpenInvite {
         guard room != nil else { throw .noRoom }
         expireInvites(now: now)
         guard invites.count < configuration.invitesMaximum else {
@@ -22,7 +29,7 @@ extension Endpoint {
         let code = InviteCode(slot: slot, from: &secrets)
         let link = InviteLink(
             secret: secrets.secret(),
-            isSingleUse: true,
+            isSingleUse: uses == 1 ? true : nil,
             inviter: nodeID,
             addresses: []
         )
@@ -31,21 +38,17 @@ extension Endpoint {
             link: link,
             codeKeys: .code(invite: secrets.identifier(), slot: slot),
             linkKeys: .link(link.secret),
-            expires: now + configuration.inviteLife,
+            expires: now + (lifetime ?? configuration.inviteLife),
+            usesLeft: uses,
             nextTry: now
         )
         invites.append(invite)
-        return OpenInvite(
-            code: code,
-            link: link,
-            announcement: invite.announcement,
-            expires: invite.expires
-        )
+        return invite.summary
     }
 
-    /// Burns every open invite, without events.
-    package mutating func closeInvites(now: Instant) {
-        while let invite = invites.last { burn(invite.id, now: now) }
+    /// Burns the invite in `slot`, or else all, without events.
+    package mutating func closeInvites(slot: UInt8? = nil, now: Instant) {
+        for invite in invites where slot ?? invite.slot == invite.slot { burn(invite.id, now: now) }
     }
 
     /// Forgets the tries spent on `code`, since a person typed it again.
@@ -89,6 +92,7 @@ extension Endpoint {
         guard keys.mode == .code, let index = inviteIndex(of: keys) else { return }
         statistics.guesses += 1
         invites[index].guesses += 1
+        invites[index].nextTry = now + configuration.guessSpacing
         guard invites[index].guesses >= configuration.guessesMaximum else { return }
         let invite = invites[index]
         burn(invite.id, now: now)
@@ -108,7 +112,7 @@ extension Endpoint {
     }
 
     mutating func expireInvites(now: Instant) {
-        while let invite = invites.first, invite.expires <= now {
+        for invite in invites where invite.expires <= now {
             burn(invite.id, now: now)
             events.append(.inviteBurned(slot: invite.slot, reason: .expired))
         }

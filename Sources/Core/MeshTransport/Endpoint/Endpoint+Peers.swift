@@ -22,7 +22,7 @@ extension Endpoint {
     /// The peer that proved itself, a new one if need be; `nil` if the room is full.
     mutating func peerOrNew(
         _ claim: Authentication,
-        at address: SocketAddress,
+        at path: NetworkPath,
         now: Instant
     ) -> Peer? {
         if let known = peer(claim.nodeID) { return known }
@@ -31,7 +31,7 @@ extension Endpoint {
             nodeID: claim.nodeID,
             incarnation: claim.incarnation,
             connection: makeConnection(now: now),
-            address: address,
+            path: path,
             handshakes: TokenBucket(
                 perSecond: configuration.peerRate,
                 burst: configuration.peerRate,
@@ -55,6 +55,7 @@ extension Endpoint {
         if peer.next === keys { peer.next = nil }
         if peer.isConnected, peer.incarnation != keys.incarnation {
             // Another process of that identity: what was between us and the old one is over.
+            sayClose(to: peer, .replaced, text: "", now: now)
             finishConnection(of: peer, .restarted, now: now)
         }
         let isContinuing = peer.isConnected
@@ -66,7 +67,10 @@ extension Endpoint {
                 takeMark(keys.peer, keys.incarnation)
                 || (peer.isGated && peer.incarnation == keys.incarnation)
             peer.incarnation = keys.incarnation
+            peer.paths = PathManager(keys.path, now: now)
+            advertise(to: peer)
         }
+        validated(keys.path, of: peer, now: now)
         keys.established = now
         if isContinuing, let current = peer.current, yields(keys, to: current, now: now) {
             forget(peer.previous, of: peer, now: now)
@@ -79,7 +83,6 @@ extension Endpoint {
                 peer.previous = current
             }
             peer.current = keys
-            peer.address = keys.address
             peer.connection.adopt(
                 space: keys.space,
                 resumed: isContinuing && peer.isAway,
@@ -127,7 +130,7 @@ extension Endpoint {
                     peer: keys.peer,
                     incarnation: keys.incarnation,
                     mode: keys.mode,
-                    address: keys.address,
+                    address: peer(keys.peer)?.address ?? keys.path.remote,
                     isInitiator: keys.role == .initiator,
                     resumed: resumed,
                     dial: keys.dial
@@ -188,7 +191,7 @@ extension Endpoint {
     // MARK: What lanes say
 
     /// Takes the events of a peer's lanes; those that concern the endpoint stay here.
-    mutating func drain(_ peer: Peer, now: Instant) {
+    mutating func drain(_ peer: Peer, on path: NetworkPath? = nil, now: Instant) {
         while let event = peer.connection.nextEvent() {
             switch event {
             case .endpointFrame(.authentication(let proof)):
@@ -201,9 +204,8 @@ extension Endpoint {
                     violate(peer, now: now)
                     return
                 }
-            case .endpointFrame:
-                // Paths are not validated and nothing is relayed yet; the frames are well formed.
-                continue
+            case .endpointFrame(let frame):
+                if let path { receive(frame, from: peer, on: path, now: now) }
             case .closedByPeer(let reason, _):
                 end(peer, .closed(reason), now: now)
                 return

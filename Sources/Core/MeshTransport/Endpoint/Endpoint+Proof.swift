@@ -6,7 +6,7 @@ extension Endpoint {
     /// RETRY: the same again, with a cookie; at most three an attempt.
     mutating func receiveRetry(
         _ datagram: RawSpan,
-        from source: SocketAddress,
+        from source: NetworkPath,
         now: Instant
     ) {
         guard let header = wellFormed(try? HandshakeHeader(datagram)),
@@ -40,13 +40,14 @@ extension Endpoint {
             return
         }
         dial.retries += 1
+        (dial.path, dial.isLimited) = (source, false)
         sendFirst(dial, cookie: retry.cookie, now: now)
     }
 
     /// HS2: derive, decide the suite, send HS3.
     mutating func receiveSecond(
         _ datagram: RawSpan,
-        from source: SocketAddress,
+        from source: NetworkPath,
         now: Instant
     ) {
         guard let message = wellFormed(try? LaterMessage(datagram)),
@@ -59,6 +60,10 @@ extension Endpoint {
             return
         }
         guard isKeyed(datagram, by: keys.mac1Key) else { return }
+        // Addresses race up to here. One goes on, so that a code costs one guess and an invite one use.
+        guard !dials.contains(where: { $0.traffic != nil && $0.isSibling(of: dial) }) else {
+            return
+        }
         do {
             let answer = try attempt.handshake.answer(
                 message,
@@ -75,7 +80,7 @@ extension Endpoint {
             let third = answer.third
             dial.proof = answer.proof
             dial.traffic = KeyBox(answer.takeKeys())
-            dial.phase = .third
+            (dial.phase, dial.path, dial.isLimited) = (.third, source, false)
             send(third, of: dial, now: now)
         } catch {
             statistics.forgedHandshakes += 1
@@ -144,17 +149,24 @@ extension Endpoint {
             fail(dial, .refused(.protocolError), now: now)
             return
         }
-        guard let peer = peerOrNew(proven.proof, at: dial.address, now: now) else {
+        // A late answer of a process that has since been replaced must not displace its successor.
+        if let known = peer(proven.proof.nodeID)?.current, known.established > dial.started,
+            known.incarnation != proven.proof.incarnation
+        {
+            return fail(dial, .unconfirmed, now: now)
+        }
+        guard let peer = peerOrNew(proven.proof, at: dial.path, now: now) else {
             fail(dial, .roomFull, now: now)
             return
         }
         dials.removeAll { $0 === dial }
+        for other in dials where other.isSibling(of: dial) { drop(other, now: now) }
         let keys = PairKeys(
             box: box,
             peer: proven.proof,
             mode: dial.mode,
             role: .initiator,
-            address: dial.address,
+            path: dial.path,
             space: peer.takeSpace(),
             resend: resendTimer(now: now),
             now: now
@@ -166,6 +178,6 @@ extension Endpoint {
         statistics.handshakes += 1
         install(keys, in: peer, now: now)
         peer.lastHeard = now
-        deliver(proven.content.raw, proven.number, under: keys, to: peer, now: now)
+        deliver(proven.content.raw, proven.number, under: keys, to: peer, on: keys.path, now: now)
     }
 }

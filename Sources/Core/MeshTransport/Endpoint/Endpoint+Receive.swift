@@ -7,9 +7,11 @@ extension Endpoint {
     /// Nothing it holds can trap; what is wrong is counted in ``statistics`` and answered by silence.
     package mutating func receive(
         _ datagram: RawSpan,
-        from source: SocketAddress,
+        from remote: SocketAddress,
+        to local: SocketAddress? = nil,
         now: Instant
     ) {
+        let source: NetworkPath = NetworkPath(remote, from: local)
         statistics.received += 1
         statistics.receivedBytes &+= UInt64(datagram.byteCount)
         indices.expire(now: now)
@@ -21,7 +23,7 @@ extension Endpoint {
             return
         }
         switch type {
-        case .data: receiveData(datagram, now: now)
+        case .data: receiveData(datagram, on: source, now: now)
         case .hello: receiveHello(datagram, from: source, now: now)
         case .retry: receiveRetry(datagram, from: source, now: now)
         case .first: receiveFirst(datagram, from: source, now: now)
@@ -40,7 +42,7 @@ extension Endpoint {
     }
 
     /// The receive path of `10-security.md` §6: length, index, counter, window, open, window.
-    private mutating func receiveData(_ datagram: RawSpan, now: Instant) {
+    private mutating func receiveData(_ datagram: RawSpan, on path: NetworkPath, now: Instant) {
         guard let header = DataHeader(datagram) else {
             statistics.malformed += 1
             return
@@ -53,7 +55,13 @@ extension Endpoint {
             let opened = keys.box.traffic.opening.open(datagram, into: &content, now: now)
             guard let count = counted(opened) else { return }
             keys.lastOpened = now
-            accept(content.raw.extracting(0..<count), header.counter, under: keys, now: now)
+            accept(
+                content.raw.extracting(0..<count),
+                header.counter,
+                under: keys,
+                on: path,
+                now: now
+            )
         case .dial(let dial)?:
             guard let box = dial.traffic else {
                 statistics.unknownIndex += 1
@@ -82,13 +90,14 @@ extension Endpoint {
         _ content: RawSpan,
         _ number: UInt64,
         under keys: PairKeys,
+        on path: NetworkPath,
         now: Instant
     ) {
         if let index = closing.firstIndex(where: { $0.keys === keys }) {
             guard closing[index].remaining > 0 else { return }
             closing[index].remaining -= 1
             let pair = closing[index]
-            sendClose(pair.reason, text: pair.text, under: keys, now: now)
+            sendFrames([.close(pair.reason, text: pair.text)], under: keys, on: pair.path, now: now)
             return
         }
         // A refused process has its answer; whatever it says is not heard.
@@ -100,7 +109,10 @@ extension Endpoint {
         peer.lastHeard = now
         // Heard again under the keys of before: the silence is over, and nothing was lost.
         if peer.isAway, peer.current === keys || peer.previous === keys { peer.isAway = false }
-        deliver(content, number, under: keys, to: peer, now: now)
+        if path != peer.paths.current {
+            learn(path, of: peer, byteCount: content.byteCount + Limits.sealOverheadBytes, now: now)
+        }
+        deliver(content, number, under: keys, to: peer, on: path, now: now)
     }
 
     /// Hands a packet's content to the lanes, after what concerns the endpoint alone.
@@ -109,6 +121,7 @@ extension Endpoint {
         _ number: UInt64,
         under keys: PairKeys,
         to peer: Peer,
+        on path: NetworkPath,
         now: Instant
     ) {
         guard isProofRepeated(content, under: keys) else {
@@ -120,7 +133,7 @@ extension Endpoint {
         }
         do {
             try peer.connection.receive(content, space: keys.space, number: number, now: now)
-            drain(peer, now: now)
+            drain(peer, on: path, now: now)
         } catch {
             drain(peer, now: now)
             violate(peer, now: now)

@@ -8,13 +8,17 @@ extension Endpoint {
     package mutating func poll(now: Instant, into batch: inout DatagramBatch) -> Instant? {
         let entries = batch.entries.count
         let bytes = batch.storage.count
-        flushOutbox(into: &batch)
+        flushOutbox(into: &batch, now: now)
         boundMemory()
         for peer in peerTable where peer.isDue(at: now) {
-            build(peer, into: &batch, now: now)
+            if peer.address.relayed == nil {
+                build(peer, into: &batch, now: now)
+            } else {
+                buildIntoOutbox(peer, now: now)
+            }
             drain(peer, now: now)
         }
-        flushOutbox(into: &batch)
+        flushOutbox(into: &batch, now: now)
         statistics.sent &+= UInt64(batch.entries.count - entries)
         statistics.sentBytes &+= UInt64(batch.storage.count - bytes)
         return deadline(now: now)
@@ -32,9 +36,30 @@ extension Endpoint {
         }
     }
 
-    private mutating func flushOutbox(into batch: inout DatagramBatch) {
-        for (address, bytes) in outbox { batch.append(bytes, to: .address(address)) }
+    private mutating func flushOutbox(into batch: inout DatagramBatch, now: Instant) {
+        guard !outbox.isEmpty else { return }
+        sealRelayed(now: now)
+        for (path, bytes) in outbox {
+            batch.append(bytes, to: .address(path.remote), from: path.local)
+        }
         outbox.removeAll(keepingCapacity: true)
+    }
+
+    /// Replaces each datagram for a relayed peer by one for its relay.
+    private mutating func sealRelayed(now: Instant) {
+        for (path, bytes) in exchange(&outbox, with: []) {
+            if let (relay, peer) = path.remote.relayed {
+                sendRelayed(bytes, via: relay, to: peer, from: nodeID.words.0, now: now)
+            } else {
+                outbox.append((path, bytes))
+            }
+        }
+    }
+
+    private mutating func buildIntoOutbox(_ peer: Peer, now: Instant) {
+        var batch: DatagramBatch = DatagramBatch()
+        build(peer, into: &batch, now: now)
+        outbox += batch.entries.map { (peer.paths.current, batch.bytes(of: $0)) }
     }
 
     /// The packets a peer's lanes want to send: acknowledgments under *previous*, all under *current*.
@@ -49,9 +74,10 @@ extension Endpoint {
         into batch: inout DatagramBatch,
         now: Instant
     ) {
+        let path: NetworkPath = peer.paths.current
         while !keys.box.traffic.sealing.isSpent(now: now) {
             let count = batch.entries.count
-            batch.append(to: .address(keys.address)) { buffer in
+            batch.append(to: .address(path.remote), from: path.local) { buffer in
                 let start = buffer.count
                 DataHeader.append(receiverIndex: keys.box.traffic.remoteIndex, to: &buffer)
                 let isFilled = peer.connection.build(
@@ -84,20 +110,30 @@ extension Endpoint {
         }
     }
 
-    /// One packet of the endpoint's own frames, padded to a multiple of 16.
-    private mutating func sendFrames(_ frames: [Frame], under keys: PairKeys, now: Instant) {
+    /// One packet of the endpoint's own frames, padded to a multiple of 16 if it is small.
+    mutating func sendFrames(
+        _ frames: [Frame],
+        under keys: PairKeys,
+        on path: NetworkPath,
+        now: Instant
+    ) {
         var bytes: [UInt8] = []
         DataHeader.append(receiverIndex: keys.box.traffic.remoteIndex, to: &bytes)
         for frame in frames { frame.encode(into: &bytes) }
-        while !bytes.count.isMultiple(of: 16) { Frame.padding.encode(into: &bytes) }
+        while bytes.count < 1024, !bytes.count.isMultiple(of: 16) {
+            Frame.padding.encode(into: &bytes)
+        }
         let number = keys.box.traffic.sealing.counter
         guard Self.seal(&bytes, from: 0, under: keys, now: now) else { return }
-        outbox.append((keys.address, bytes))
+        outbox.append((path, bytes))
         // Before the pair is adopted its numbers are noted all at once.
         if keys.isConfirmed, let peer = peer(keys.peer),
             peer.allKeys.contains(where: { $0 === keys })
         {
             peer.connection.skip(space: keys.space, number: number)
+            if path != peer.paths.current {
+                peer.connection.excludeFromLoss(space: keys.space, number: number)
+            }
         }
     }
 
@@ -105,26 +141,18 @@ extension Endpoint {
     mutating func sendProof(under keys: PairKeys, now: Instant) {
         var frames: [Frame] = [.authentication(keys.proof)]
         if let reason = keys.refusal { frames.append(.close(reason, text: "")) }
-        sendFrames(frames, under: keys, now: now)
-    }
-
-    mutating func sendClose(
-        _ reason: CloseReason,
-        text: String,
-        under keys: PairKeys,
-        now: Instant
-    ) {
-        sendFrames([.close(reason, text: text)], under: keys, now: now)
+        sendFrames(frames, under: keys, on: keys.path, now: now)
     }
 
     /// Says CLOSE under the current keys, which stay a while to say it again.
     mutating func sayClose(to peer: Peer, _ reason: CloseReason, text: String, now: Instant) {
         guard let keys = peer.current else { return }
-        sendClose(reason, text: text, under: keys, now: now)
+        sendFrames([.close(reason, text: text)], under: keys, on: peer.paths.current, now: now)
         if closing.count >= Limits.members { expire(closing.removeFirst(), now: now) }
         closing.append(
             ClosingPair(
                 keys: keys,
+                path: peer.paths.current,
                 reason: reason,
                 text: text,
                 remaining: 2,
@@ -147,12 +175,7 @@ extension Endpoint {
         now: Instant
     ) {
         guard let found = self.peer(peer) else { return }
-        var batch = DatagramBatch()
-        build(found, into: &batch, now: now)
-        for entry in batch.entries {
-            guard case .address(let address) = entry.destination else { continue }
-            outbox.append((address, batch.bytes(of: entry)))
-        }
+        buildIntoOutbox(found, now: now)
         var text = text
         while text.utf8.count > Frame.closeTextBytes { text.removeLast() }
         sayClose(to: found, reason, text: text, now: now)
@@ -162,6 +185,11 @@ extension Endpoint {
 
     /// Ends every connection, as ``close(_:reason:text:now:)`` does.
     package mutating func closeAll(reason: CloseReason, text: String = "", now: Instant) {
+        // A relay must still be connected when the last datagrams through it are sealed.
+        for peer in peerTable where !peer.isDirect {
+            close(peer.nodeID, reason: reason, text: text, now: now)
+        }
+        sealRelayed(now: now)
         for peer in peerTable { close(peer.nodeID, reason: reason, text: text, now: now) }
     }
 }

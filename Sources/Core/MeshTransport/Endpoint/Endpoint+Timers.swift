@@ -31,7 +31,7 @@ extension Endpoint {
             if case .held(_, let until) = dial.phase {
                 if until <= now { fail(dial, .unconfirmed, now: now) }
             } else if dial.resend.fire(now: now) {
-                outbox.append((dial.address, dial.bytes))
+                transmit(dial)
             } else if dial.resend.end <= now {
                 fail(dial, timeoutFailure(of: dial), now: now)
             }
@@ -63,6 +63,7 @@ extension Endpoint {
         retireKeys(of: peer, now: now)
         if wantsRenewal(peer, now: now) { renew(peer, now: now) }
         peer.connection.advance(to: now)
+        probePaths(of: peer, now: now)
         drain(peer, now: now)
     }
 
@@ -171,6 +172,7 @@ extension Endpoint {
         }
         let transport = configuration.transport
         note(peer.lastHeard + (peer.isAway ? transport.grace : transport.idleTimeout))
+        note(peer.paths.deadline(peer.connection.health))
         note(peer.previous.map { retirement(of: $0) })
         note(peer.current.map { $0.box.traffic.stopInstant })
         if peer.renewal == nil, roomKeys != nil { note(renewalInstant(of: peer, now: now)) }

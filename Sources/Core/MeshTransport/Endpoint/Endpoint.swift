@@ -25,7 +25,7 @@ package struct Endpoint: ~Copyable {
     var indices: IndexTable
     var events: [EndpointEvent] = []
     var eventsTaken = 0
-    var outbox: [(address: SocketAddress, bytes: [UInt8])] = []
+    var outbox: [(path: NetworkPath, bytes: [UInt8])] = []
     /// Where packets are opened; kept for its memory.
     var scratch: [UInt8] = []
 
@@ -54,7 +54,11 @@ package struct Endpoint: ~Copyable {
     /// Lives of peers whose connection ended here, which they may not know.
     var ended: [(peer: NodeID, incarnation: UInt64)] = []
 
+    /// This node's addresses, as its peers are told them.
+    var advertisement: (sequence: UInt64, addresses: [SocketAddress]) = (0, [])
+
     // What strangers may cost.
+    var amplification: AmplificationLimit = AmplificationLimit()
     var cookies: CookieJar
     var sources: SourceBuckets
     var cookieless: TokenBucket

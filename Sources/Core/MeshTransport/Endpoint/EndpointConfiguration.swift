@@ -36,13 +36,13 @@ package struct EndpointConfiguration: Sendable {
     /// How long a released index names nothing, 30 s.
     package var indexRest: Duration = .seconds(30)
 
-    /// Invites open at once, 4 (`10-security.md` §7).
-    package var invitesMaximum = 4
-    /// How long an invite stays open, 10 min.
+    /// Invites open at once.
+    package var invitesMaximum = 64
+    /// How long an invite stays open by default, 10 min.
     package var inviteLife: Duration = .seconds(600)
     /// Wrong guesses that burn an invite, 5.
     package var guessesMaximum = 5
-    /// The least time between two tries of one invite, 1 s; an earlier one is not looked at.
+    /// How long an invite ignores tries after a wrong guess, 1 s.
     package var guessSpacing: Duration = .seconds(1)
     /// Tries a joiner spends on one typed code, 3.
     package var triesMaximum = 3

@@ -81,7 +81,7 @@ package struct PeerConnection: Hashable, Sendable {
     package var dial: DialID?
 }
 
-/// An invite for one guest: a code to say and a link to show; using one burns both.
+/// An invite: a code to say and a link to show, which share their uses.
 package struct OpenInvite: Sendable {
     /// The code.
     package var code: InviteCode
@@ -91,6 +91,8 @@ package struct OpenInvite: Sendable {
     package var announcement: InviteAnnouncement
     /// When it burns by itself.
     package var expires: Instant
+    /// How many more guests it admits.
+    package var usesLeft: Int
 }
 
 /// What an INVITE-BEACON says (`10-security.md` §8).
@@ -107,7 +109,7 @@ package struct InviteAnnouncement: Hashable, Sendable {
 package enum BurnReason: Hashable, Sendable {
     /// Five wrong guesses: somebody is trying.
     case guesses
-    /// Ten minutes went by.
+    /// Its time ran out.
     case expired
 }
 
@@ -125,9 +127,11 @@ package enum EndpointEvent: Sendable {
     case connected(PeerConnection)
     /// A peer is gone; what was sent to it has ended before this event.
     case disconnected(peer: NodeID, incarnation: UInt64, reason: DisconnectReason)
+    /// Packets to a connected peer take another path.
+    case migrated(NodeID, NetworkPath)
     /// A peer we asked by code or link let us in: ``Endpoint/setRoom(_:now:)`` takes the secret.
     case granted(RoomSecret, by: NodeID)
-    /// A guest came in by an own invite, which is burned now.
+    /// A guest came in by an own invite, which is burned after its last use.
     case inviteUsed(slot: UInt8, by: NodeID)
     /// An own invite burned without a guest.
     case inviteBurned(slot: UInt8, reason: BurnReason)

@@ -55,5 +55,8 @@ package struct EndpointStatistics: Hashable, Sendable {
     /// Wrong guesses counted against own invites.
     package var guesses: UInt64 = 0
 
+    /// Datagrams forwarded between two other members.
+    package var relayed: UInt64 = 0
+
     package init() {}
 }

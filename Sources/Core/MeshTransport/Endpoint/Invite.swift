@@ -1,7 +1,7 @@
 internal import MeshCrypto
 internal import MeshWire
 
-/// An own invite for one guest: a code, a link, and the guesses that were wrong.
+/// An own invite: a code, a link, and the guesses that were wrong.
 struct Invite {
     let code: InviteCode
     let link: InviteLink
@@ -10,6 +10,7 @@ struct Invite {
     /// What handshakes of the link rest on.
     let linkKeys: ModeKeys
     let expires: Instant
+    var usesLeft: Int
     /// Handshakes of the right form whose confirmation was wrong.
     var guesses = 0
     /// When the next try is looked at.
@@ -17,6 +18,16 @@ struct Invite {
 
     var id: InviteID { codeKeys.invite }
     var slot: UInt8 { codeKeys.slot }
+
+    var summary: OpenInvite {
+        OpenInvite(
+            code: code,
+            link: link,
+            announcement: announcement,
+            expires: expires,
+            usesLeft: usesLeft
+        )
+    }
 
     var announcement: InviteAnnouncement {
         InviteAnnouncement(inviteID: id, slot: slot, offersLink: true)

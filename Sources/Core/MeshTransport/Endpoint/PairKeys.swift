@@ -12,8 +12,8 @@ final class PairKeys {
     let mode: HandshakeMode
     /// Which end of the handshake we were.
     let role: HandshakeRole
-    /// Where the handshake took place; packets under these keys go there.
-    let address: SocketAddress
+    /// Where the handshake took place.
+    let path: NetworkPath
     /// The connection's number space that these keys carry.
     let space: UInt32
     /// Whether the initiator showed that it has the keys (`10-security.md` §5, Confirmed).
@@ -44,7 +44,7 @@ final class PairKeys {
         peer: Authentication,
         mode: HandshakeMode,
         role: HandshakeRole,
-        address: SocketAddress,
+        path: NetworkPath,
         space: UInt32,
         resend: ResendTimer,
         now: Instant
@@ -54,7 +54,7 @@ final class PairKeys {
         incarnation = peer.incarnation
         self.mode = mode
         self.role = role
-        self.address = address
+        self.path = path
         self.space = space
         self.resend = resend
         isConfirmed = role == .initiator
@@ -69,6 +69,7 @@ final class PairKeys {
 /// Keys of a connection that we closed: they say CLOSE again while the peer still talks.
 struct ClosingPair {
     let keys: PairKeys
+    let path: NetworkPath
     let reason: CloseReason
     let text: String
     /// How often CLOSE may still leave.

@@ -22,8 +22,9 @@ final class Peer {
     var previous: PairKeys? { didSet { isSettled = false } }
     /// A pair we answered whose initiator has not shown that it has the keys.
     var next: PairKeys? { didSet { isSettled = false } }
-    /// Where the peer was last.
-    var address: SocketAddress
+    var paths: PathManager { didSet { isSettled = false } }
+    /// The bytes that may be relayed for the peer.
+    var relayBudget: TokenBucket
     /// When an authenticated packet came last.
     var lastHeard: Instant { didSet { isSettled = false } }
     /// The handshake of ours under way.
@@ -51,18 +52,23 @@ final class Peer {
         nodeID: NodeID,
         incarnation: UInt64,
         connection: Connection,
-        address: SocketAddress,
+        path: NetworkPath,
         handshakes: TokenBucket,
         now: Instant
     ) {
         self.nodeID = nodeID
         self.incarnation = incarnation
         self.connection = connection
-        self.address = address
+        paths = PathManager(path, now: now)
+        relayBudget = TokenBucket(perSecond: 2_500_000, burst: 250_000, now: now)
         self.handshakes = handshakes
         lastHeard = now
         nextAttempt = now
     }
+
+    /// Where packets to the peer go.
+    var address: SocketAddress { paths.current.remote }
+    var isDirect: Bool { isConnected && address.relayed == nil }
 
     /// Whether there may be something to do for the peer.
     func isDue(at now: Instant) -> Bool { !isSettled || due <= now }

@@ -25,10 +25,10 @@ struct TokenBucket: Sendable {
         return tokens >= 1
     }
 
-    /// Takes a token, if there is one.
-    mutating func take(now: Instant) -> Bool {
-        guard has(now: now) else { return false }
-        tokens -= 1
+    /// Takes `count` tokens, if there are so many.
+    mutating func take(_ count: Double = 1, now: Instant) -> Bool {
+        guard has(now: now), tokens >= count else { return false }
+        tokens -= count
         return true
     }
 }

@@ -46,6 +46,8 @@ actor Agent {
         places.cache = ""
         var configuration: NodeConfiguration = NodeConfiguration(name: plan.name, places: places)
         (configuration.isEphemeral, configuration.isDiscovering) = (true, false)
+        // The fault rules match one address of each node.
+        configuration.advertisesAddresses = false
         (configuration.identitySeed, configuration.port) = (plan.identitySeed, plan.port)
         configuration.faultSeed = plan.faultSeed &+ UInt64(plan.incarnation)
         // The run must begin with one room, however long the first handshake takes.

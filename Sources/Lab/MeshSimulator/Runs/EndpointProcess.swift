@@ -168,7 +168,7 @@ package final class EndpointProcess: MeshProcess {
                 guard let request = requests[peer]?.removeValue(forKey: token) else { continue }
                 events.append(.outcome(request: request, outcome))
             case .violation(let peer): events.append(.violation(peer))
-            case .connection, .granted, .inviteUsed, .inviteBurned, .dialFailed: break
+            case .connection, .granted, .inviteUsed, .inviteBurned, .dialFailed, .migrated: break
             }
         }
     }

@@ -51,8 +51,16 @@ package final class EngineProcess: MeshProcess {
     }
 
     package func handle(datagram: RawSpan, from sender: SocketAddress, now: Instant) {
+        handle(datagram: datagram, on: NetworkPath(sender), now: now)
+    }
+
+    package func handle(datagram: RawSpan, on path: NetworkPath, now: Instant) {
         countTransfer(bytes: datagram.byteCount)
-        engine.handle(.datagram(datagram, from: sender), now: now)
+        engine.handle(.datagram(datagram, from: path.remote, to: path.local), now: now)
+    }
+
+    package static func networkChanged(own: [SocketAddress], lost: [SocketAddress]) -> Command? {
+        .networkChanged(own: own, lost: lost)
     }
 
     package func handleTimer(now: Instant) {

@@ -51,6 +51,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         super.init(options, observer: observer)
     }
 
+    override class var shape: Swarm.Shape { .hosts }
     override class var layer: SimulatedLayer { .engine }
 
     override func makeProcess(_ life: Life, now: Instant) -> EngineProcess {

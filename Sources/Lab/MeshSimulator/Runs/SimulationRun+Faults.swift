@@ -23,6 +23,8 @@ extension SimulationRun {
         case .deaf(let node, false): world.faults.deaf.remove(node)
         case .flood(let node, let count, let isReplay):
             world.flood(node, count: count, isReplay: isReplay)
+        case .firewall(let node, let isOn): world.nodes[node].firewall = isOn ? Firewall() : nil
+        case .multihome(let node): try check(world.addAddress(node))
         case .crash, .restart, .pause, .leave, .crashBeforeSending, .slow, .jump, .sleep, .move,
             .clone, .endClone:
             try performOnNode(fault)
@@ -44,7 +46,7 @@ extension SimulationRun {
             guard world.nodes[node].process != nil, !world.nodes[node].isPaused else { return }
             world.pause(node, for: duration)
             world.moveClock(node, by: .zero - duration)
-        case .move(let node): world.move(node)
+        case .move(let node): try check(world.move(node))
         case .clone(let node): try clone(node)
         case .endClone(let node):
             if let index = clones[node], world.nodes[index].process != nil { crash(index) }

@@ -280,6 +280,7 @@ package class SimulationRun<Process: MeshProcess> {
         heal()
         world.faults.clear()
         world.drops = nil
+        for node in world.nodes { node.firewall = nil }
         for index in world.nodes.indices { world.slow(index, cost: .zero) }
         if options.hasFaults { world.faults.setAll(swarm.healed) }
         // Nodes that are down come back in half of the runs; else they stay dead for ever.

@@ -41,6 +41,10 @@ package enum FaultAction: Hashable, Sendable {
     case flood(Int, Int, isReplay: Bool)
     /// A node gets another address.
     case move(Int)
+    /// A node gets a second address, which it keeps when it moves.
+    case multihome(Int)
+    /// A node admits only replies; or that ends.
+    case firewall(Int, Bool)
     /// A second machine with a node's identity appears, and joins.
     case clone(Int)
     /// The second machine is gone.
@@ -85,6 +89,8 @@ extension FaultAction: CustomStringConvertible {
         case .flood(let node, let count, let isReplay):
             "flood n\(node) \(count) \(isReplay ? "replay" : "garbage")"
         case .move(let node): "move n\(node)"
+        case .multihome(let node): "multihome n\(node)"
+        case .firewall(let node, let isOn): "\(isOn ? "firewall" : "unfirewall") n\(node)"
         case .clone(let node): "clone n\(node)"
         case .endClone(let node): "unclone n\(node)"
         }

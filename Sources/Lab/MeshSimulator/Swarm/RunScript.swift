@@ -120,6 +120,8 @@ extension FaultAction {
         case .flood(let node, let count, let isReplay):
             return name(node).map { .flood($0, count, isReplay: isReplay) }
         case .move(let node): return name(node).map { .move($0) }
+        case .multihome(let node): return name(node).map { .multihome($0) }
+        case .firewall(let node, let isOn): return name(node).map { .firewall($0, isOn) }
         case .clone(let node): return name(node).map { .clone($0) }
         case .endClone(let node): return name(node).map { .endClone($0) }
         case .crash(let node): return name(node).map { .crash($0) }

@@ -16,12 +16,16 @@ package struct Swarm: Sendable {
         case crashBeforeSend, longPause, capacity, largeLoss, islands
         // These two are drawn for a small run alone, and rarely.
         case longLinks, slowLinks
+        // These and `move` are drawn for a ``Shape/hosts`` run.
+        case multihoming, firewall
     }
 
     /// How large a run is, and which classes of faults it may have.
     package enum Shape: Sendable {
-        /// Two to five nodes and the first classes: for whole engines.
+        /// Two to five nodes and the first classes.
         case small
+        /// The same with changing addresses and firewalls: for whole engines.
+        case hosts
         /// Up to 64 nodes by the mix of `30-consensus.md` §16, and every class: for consensus alone.
         case wide
 
@@ -75,6 +79,7 @@ package struct Swarm: Sendable {
     ) {
         let generator = SeededGenerator(seed: seed)
         let isWide = shape == .wide
+        let hasHosts: Bool = shape == .hosts
         let mixed = shape.nodes(generator.mixed("swarm.mix"))
         var shape = generator.stream("swarm.shape")
         let small = [2, 2, 2, 3, 3, 3, 3, 4, 4, 5, 5, 5][Int(shape.next() % 12)]
@@ -84,10 +89,13 @@ package struct Swarm: Sendable {
         self.nodes = count
         anchor = Int(shape.next() % UInt64(count))
         let rare: [Class] = [.longLinks, .slowLinks]
+        let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall] : []
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare).contains($0) && shape.happens(0.4)
+            !(Self.wideClasses + rare + [.multihoming, .firewall]).contains($0)
+                && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
+        classes += ofHosts.filter { generator.mixed("swarm.\($0)") < 25 }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
         safety = start...(start + length)
@@ -105,7 +113,7 @@ package struct Swarm: Sendable {
         var script = [PlannedFault(time: start, action: .conditions(conditions))]
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
-            Self.ailments, Self.clocks, Self.identities,
+            Self.ailments, Self.clocks, Self.identities, Self.hosts,
         ] {
             script += part(self, generator)
         }
@@ -150,6 +158,7 @@ package struct Swarm: Sendable {
             case .partition, .oneWay, .flapping, .crash, .pause, .clock, .asymmetry: break
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
+            case .multihoming, .firewall: break
             }
         }
         return conditions

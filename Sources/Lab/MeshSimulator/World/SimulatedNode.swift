@@ -3,7 +3,7 @@ package import MeshWire
 /// What waits for a stopped node.
 enum Stimulus<Command> {
     /// A datagram arrived.
-    case datagram([UInt8], from: SocketAddress)
+    case datagram([UInt8], on: NetworkPath)
     /// The application wants something.
     case command(Command)
 }
@@ -20,6 +20,10 @@ package final class SimulatedNode<Process: SimulatedProcess> {
     package internal(set) var address: SocketAddress
     /// The network of ``address``, its second byte; changes when the node moves.
     var network: UInt8 = 0
+    /// An address that stays when the node moves.
+    var secondAddress: SocketAddress?
+    var firewall: Firewall?
+    var addresses: [SocketAddress] { [address, secondAddress].compactMap(\.self) }
     /// The node's clock.
     package internal(set) var clock: VirtualClock
     /// The running process; `nil` while the node is down.
@@ -66,10 +70,10 @@ package final class SimulatedNode<Process: SimulatedProcess> {
     // 3. Handle each input of the batch; here a batch has one.
 
     /// Lets the process handle a datagram at the world's `now`, and polls it dry.
-    func drive(datagram: RawSpan, from sender: SocketAddress, now: Instant) {
+    func drive(datagram: RawSpan, on path: NetworkPath, now: Instant) {
         guard let process else { return }
         let local = clock.local(now)
-        process.handle(datagram: datagram, from: sender, now: local)
+        process.handle(datagram: datagram, on: path, now: local)
         poll(process, now: now, local: local)
     }
 

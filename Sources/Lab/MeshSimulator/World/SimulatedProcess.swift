@@ -16,6 +16,10 @@ package protocol SimulatedProcess: AnyObject {
 
     /// Takes a datagram that arrived from `sender`.
     func handle(datagram: RawSpan, from sender: SocketAddress, now: Instant)
+    /// The same for a process that chooses its source addresses.
+    func handle(datagram: RawSpan, on path: NetworkPath, now: Instant)
+    /// The command that tells a process its host's addresses, if it wants to know them.
+    static func networkChanged(own: [SocketAddress], lost: [SocketAddress]) -> Command?
     /// Takes notice that the deadline it was given has come.
     func handleTimer(now: Instant)
     /// Takes a command of the application.
@@ -25,6 +29,14 @@ package protocol SimulatedProcess: AnyObject {
 }
 
 extension SimulatedProcess {
+    package func handle(datagram: RawSpan, on path: NetworkPath, now: Instant) {
+        handle(datagram: datagram, from: path.remote, now: now)
+    }
+
+    package static func networkChanged(own: [SocketAddress], lost: [SocketAddress]) -> Command? {
+        nil
+    }
+
     /// Sealed datagrams show nothing.
     package static func messageCode(in datagram: [UInt8]) -> UInt8? { nil }
 }

@@ -84,12 +84,26 @@ package final class World<Process: SimulatedProcess> {
     package func address(of index: Int) -> SocketAddress { SocketAddress(node: index) }
 
     /// Gives a node a new address; what is sent to the old one is lost.
-    package func move(_ index: Int) {
+    @discardableResult
+    package func move(_ index: Int) -> Step {
         let node = nodes[index]
+        let lost: SocketAddress = node.address.with(port: 0)
         // A network of its own for each move: 10.1, 10.2 and so on.
-        repeat { moves &+= 1 } while moves == node.network
+        repeat { moves &+= 1 } while moves == node.network || moves == .max
         node.network = moves
         node.address = SocketAddress(node: index, subnet: moves)
+        return announceAddresses(of: node, lost: [lost])
+    }
+
+    /// Gives a node a second address, in the network 10.255.
+    func addAddress(_ index: Int) -> Step {
+        nodes[index].secondAddress = SocketAddress(node: index, subnet: .max)
+        return announceAddresses(of: nodes[index], lost: [])
+    }
+
+    private func announceAddresses(of node: SimulatedNode<Process>, lost: [SocketAddress]) -> Step {
+        Process.networkChanged(own: node.addresses, lost: lost).flatMap { drive(node, $0) }
+            ?? Step(time: time, node: nil)
     }
 
     /// Starts a process on a node that has none, and answers what it says first.
@@ -100,6 +114,9 @@ package final class World<Process: SimulatedProcess> {
         node.incarnation += 1
         node.process = process
         record(index, .start)
+        if let command = Process.networkChanged(own: node.addresses, lost: []) {
+            process.handle(command: command, now: node.clock.local(time))
+        }
         node.drive(now: time)
         return settle(node)
     }
@@ -204,9 +221,11 @@ package final class World<Process: SimulatedProcess> {
     private func perform(_ event: WorldEvent) -> Step? {
         let node = nodes[event.node]
         switch event.kind {
-        case .datagram(let bytes, let from, let subnet):
-            if mustWait(node, event) { return nil }
-            return deliver(bytes, from: from, subnet: subnet, to: node)
+        case .datagram(let bytes, let from, let path):
+            if node.firewall?.admits(path, now: time) == false || mustWait(node, event) {
+                return nil
+            }
+            return deliver(bytes, from: from, on: path, to: node)
         case .timer(node.incarnation): return wake(node)
         case .command(let index, node.incarnation): return drive(node, commands[index])
         case .resume(node.incarnation) where node.isPaused: return resume(node)
@@ -238,15 +257,14 @@ package final class World<Process: SimulatedProcess> {
     private func deliver(
         _ bytes: [UInt8],
         from: Int,
-        subnet: UInt8,
+        on path: NetworkPath,
         to node: SimulatedNode<Process>
     ) -> Step? {
         guard node.process != nil else { return nil }
         delivered.datagrams &+= 1
         delivered.bytes &+= UInt64(bytes.count)
-        let sender = SocketAddress(node: from, subnet: subnet)
         guard !node.isPaused else {
-            keep(.datagram(bytes, from: sender), for: node)
+            keep(.datagram(bytes, on: path), for: node)
             return nil
         }
         let event = TraceEvent(
@@ -258,7 +276,7 @@ package final class World<Process: SimulatedProcess> {
         )
         trace.record(event, bytes: bytes)
         // 2. Read the clock once: the node asks its own inside `drive` and nowhere else.
-        node.drive(datagram: bytes.raw, from: sender, now: time)
+        node.drive(datagram: bytes.raw, on: path, now: time)
         return settle(node)
     }
 
@@ -318,8 +336,8 @@ package final class World<Process: SimulatedProcess> {
         node.waiting.removeAll()
         for stimulus in waiting {
             switch stimulus {
-            case .datagram(let bytes, let sender):
-                node.drive(datagram: bytes.raw, from: sender, now: time)
+            case .datagram(let bytes, let path):
+                node.drive(datagram: bytes.raw, on: path, now: time)
             case .command(let command): node.drive(command: command, now: time)
             }
         }
@@ -336,13 +354,7 @@ package final class World<Process: SimulatedProcess> {
         }
         if !node.batch.isEmpty {
             for entry in node.batch.entries {
-                let bytes: [UInt8] = node.batch.bytes(of: entry)
-                entry.destination.forEachNode(
-                    of: nodes.count,
-                    from: node.index,
-                    address: { nodes[$0].address },
-                    { send(bytes, from: node, to: $0) }
-                )
+                route(entry, from: node)
             }
             node.batch.removeAll()
         }
@@ -358,10 +370,47 @@ package final class World<Process: SimulatedProcess> {
     /// Sends bytes in the name of a node, as somebody who kept or forged a datagram could.
     package func inject(_ bytes: [UInt8], from: Int, to: Int, after delay: Duration? = nil) {
         let arrival: Instant = time + (delay ?? baseDelay)
-        plan(.datagram(bytes, from: from, subnet: nodes[from].network), for: to, at: arrival)
+        let path: NetworkPath = NetworkPath(
+            nodes[from].address,
+            from: nodes[to].address.with(port: 0)
+        )
+        plan(.datagram(bytes, from: from, on: path), for: to, at: arrival)
     }
 
-    private func send(_ bytes: [UInt8], from node: SimulatedNode<Process>, to: Int) {
+    /// Sends a datagram to the nodes at its destination, unless the node has lost its source address.
+    private func route(_ entry: DatagramBatch.Entry, from node: SimulatedNode<Process>) {
+        let source: SocketAddress = entry.source?.with(port: node.address.port) ?? node.address
+        guard source == node.address || source == node.secondAddress else { return }
+        var target: SocketAddress?
+        if case .address(let address) = entry.destination {
+            node.firewall?.sent(on: NetworkPath(address, from: source.with(port: 0)), now: time)
+            target = address
+        }
+        let bytes: [UInt8] = node.batch.bytes(of: entry)
+        entry.destination.forEachNode(
+            of: nodes.count,
+            from: node.index,
+            address: {
+                nodes[$0].secondAddress == target ? target ?? nodes[$0].address : nodes[$0].address
+            },
+            {
+                send(
+                    bytes,
+                    from: node,
+                    to: $0,
+                    on: NetworkPath(source, from: target?.with(port: 0))
+                )
+            }
+        )
+    }
+
+    /// `path` is as the receiver sees it.
+    private func send(
+        _ bytes: [UInt8],
+        from node: SimulatedNode<Process>,
+        to: Int,
+        on path: NetworkPath
+    ) {
         sentBytes += UInt64(bytes.count)
         if let gate, !gate(bytes, node.index, to) { return }
         if let drops, let code = Process.messageCode(in: bytes), drops.codes.contains(code) {
@@ -372,7 +421,7 @@ package final class World<Process: SimulatedProcess> {
             recent.append((bytes, node.index, to))
         }
         network.send(bytes, from: node.index, to: to) {
-            WorldEvent(node: to, kind: .datagram($0, from: node.index, subnet: node.network))
+            WorldEvent(node: to, kind: .datagram($0, from: node.index, on: path))
         }
     }
 
@@ -384,7 +433,7 @@ package final class World<Process: SimulatedProcess> {
 /// Declared outside the generic class, so that the schedule is always specialized.
 private struct WorldEvent {
     enum Kind {
-        case datagram([UInt8], from: Int, subnet: UInt8)
+        case datagram([UInt8], from: Int, on: NetworkPath)
         case timer(_ incarnation: UInt32)
         case command(_ index: Int, _ incarnation: UInt32)
         case resume(_ incarnation: UInt32)

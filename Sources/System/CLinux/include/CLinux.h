@@ -114,6 +114,8 @@ typedef struct {
 /// One received message: several datagrams of `segment_bytes` each if the kernel coalesced them.
 typedef struct {
     linux_address from;
+    /// The local address to reply from; all zero unless the socket asked for packet information.
+    linux_address to;
     uint32_t interface;
     int32_t byte_count;
     int32_t segment_bytes;
@@ -123,6 +125,8 @@ typedef struct {
 /// One message to send: several datagrams of `segment_bytes` if that is not zero.
 typedef struct {
     linux_address to;
+    /// The source address; all zero lets the kernel choose.
+    linux_address from;
     int64_t offset;
     int32_t byte_count;
     int32_t segment_bytes;
@@ -163,10 +167,9 @@ int linux_tcp_connect(linux_address address, const char *congestion, int64_t tim
 
 // MARK: Multicast, interfaces
 
-/// Only groups this socket itself joined; hop limit 1; loop on.
+/// Hop limit 1; loop on.
 int linux_multicast_prepare(int fd, bool ipv6);
 int linux_multicast_join(int fd, linux_address group, uint32_t interface, linux_address local, bool ipv6);
-int linux_multicast_leave(int fd, linux_address group, uint32_t interface, linux_address local, bool ipv6);
 /// The interface that multicast leaves by.
 int linux_multicast_interface(int fd, uint32_t interface, linux_address local, bool ipv6);
 
@@ -179,6 +182,10 @@ typedef struct {
     linux_address address, broadcast;
 } linux_interface_address;
 
+/// A non-blocking netlink socket that reports changes of links and addresses.
+int linux_interface_monitor(void);
+/// Looks up a host (getaddrinfo); returns the number of addresses stored, zero on failure.
+int linux_resolve(const char *host, linux_address *out, int capacity);
 /// Lists addresses of interfaces; answers their full number, which may be above `capacity`.
 int linux_interfaces(linux_interface_address *out, int capacity);
 

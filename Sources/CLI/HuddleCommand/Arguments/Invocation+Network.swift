@@ -1,0 +1,51 @@
+import Huddle
+import HuddleConsole
+import MeshNet
+import MeshWire
+
+extension Invocation {
+    /// The addresses that `--at` names; one without a port stands for all default ports.
+    func peerAddresses() throws(Failure) -> [SocketAddress] {
+        guard let text = value("--at")?.trimmed else { return [] }
+        var (host, ports): (Substring, [UInt16]) = (text[...], Array(HostNetwork.ports))
+        if let match = text.wholeMatch(of: /\[(.+)\](?::(.*))?|([^:]+):([^:]*)/) {
+            host = match.1 ?? match.3 ?? ""
+            if let digits = match.2 ?? match.4 { ports = [UInt16(digits) ?? 0] }
+        }
+        let found: [SocketAddress] = ports == [0] ? [] : resolveHost(String(host))
+        let usable: [SocketAddress] = found.filter {
+            $0.with(port: 1).isUnicast && (!$0.isLinkLocal || $0.scope != 0)
+        }
+        guard !usable.isEmpty else {
+            throw Failure(
+                "mistyped",
+                "'\(text.printable)' is not a valid address or a known host",
+                hint:
+                    "use a form such as ada.local, 192.168.1.20, 192.168.1.20:18518 or, for a link-local address, fe80::1%eth0",
+                exit: ExitCode.usage
+            )
+        }
+        return ports.flatMap { port in usable.prefix(4).map { $0.with(port: port) } }
+    }
+
+    /// The interfaces that `--interface` selects, or `nil` for all.
+    func interfaces() throws(Failure) -> Set<String>? {
+        let names: [String] = all("--interface")
+        guard !names.isEmpty else { return nil }
+        guard !has("--loopback") else {
+            throw .usage(
+                "--interface and --loopback cannot be used together",
+                command: command.name
+            )
+        }
+        if let unknown = names.first(where: { !interfaceExists($0) }) {
+            let known: [String] = ((try? Interfaces.list()) ?? []).map(\.name)
+            throw .usage(
+                "there is no interface '\(unknown.printable)'",
+                hint: "choose from: \(known.joined(separator: ", ").printable)",
+                command: command.name
+            )
+        }
+        return Set(names)
+    }
+}

@@ -1,0 +1,76 @@
+import Glibc
+import Huddle
+import HuddleConsole
+import HuddleControl
+import MeshCrypto
+
+/// What a node says when it is up.
+struct Greeting: Codable, Sendable {
+    var name: String
+    var fingerprint: String
+    var port: UInt16
+    var pid: Int32 = getpid()
+    @Nullable var room: String?
+    var isNew: Bool = false
+    var others: [String] = []
+    /// Present if `--join-file` was used to enter the room.
+    var hasJoined: Bool?
+    var storeFailure: String?
+
+    /// The greeting of a node that was running already.
+    init(_ status: Status) {
+        (name, fingerprint) = (status.node.name, status.node.fingerprint)
+        (port, pid, hasJoined) = (status.node.port, status.node.pid, true)
+        storeFailure = status.storeFailure
+        room = status.room?.name
+        others = status.room?.members?.filter { !$0.isLocal && $0.isPresent }.map(\.name) ?? []
+    }
+
+    init(node: Node) {
+        name = node.configuration.displayName
+        fingerprint = node.id.fingerprint
+        port = node.port
+    }
+
+    /// The first line of a background node's log.
+    var logLine: String {
+        let place: String? = room.map {
+            isNew ? "new room \($0.printable)" : "room \($0.printable)"
+        }
+        return
+            "\(name.printable) is up: \(fingerprint.prefix(8)), UDP \(port), pid \(pid), "
+            + (place ?? "no room")
+    }
+
+    func text(isForeground: Bool) -> String {
+        let short: Substring = fingerprint.prefix(8)
+        var head: String = "\(Style.green("✓")) \(Style.bold(name.printable)) is up"
+        head += "  \(short)  UDP \(port)"
+        if !isForeground { head += "  pid \(pid)" }
+        var lines: [String] = [head]
+        if let room {
+            let shown: String = Style.bold(room.isEmpty ? "(name not known yet)" : room.printable)
+            if isNew {
+                lines.append("  new room \(shown); run 'huddle invite' to invite others")
+            } else if others.isEmpty {
+                lines.append("  resumed room \(shown); no other members are reachable yet")
+            } else {
+                let names: String = others.map(\.printable).joined(separator: ", ")
+                lines.append(
+                    "  \(hasJoined == true ? "in" : "resumed") room \(shown) with \(names)"
+                )
+            }
+        } else {
+            lines.append("  not in a room; join one with 'huddle join CODE'")
+        }
+        if let (message, fix) = storeFailure.map(Status.warning) {
+            lines.append("  \(Style.yellow("warning")) \(message.printable); \(fix)")
+        }
+        if isForeground {
+            lines.append(
+                Style.dim("  press Ctrl-C to stop; run other commands in another terminal")
+            )
+        }
+        return lines.joined(separator: "\n")
+    }
+}

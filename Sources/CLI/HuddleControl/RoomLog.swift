@@ -1,0 +1,109 @@
+package import Huddle
+import MeshCrypto
+import MeshEngine
+import MeshWire
+
+/// Writes a line for each arrival, departure, election, merge and change of path.
+package actor RoomLog {
+    /// What to do when two machines use one identity.
+    package static let cloneAdvice: String =
+        "on the copy, run 'huddle down', delete the file that 'huddle keys path' shows, "
+        + "and start it again; then restart the original if it has lost its room"
+
+    private let node: Node
+    private let write: @Sendable (String) -> Void
+    private var members: [NodeID: Member] = [:]
+    private var paths: [NodeID: SocketAddress] = [:]
+    private var leader: NodeID?
+    private var nextCloneWarning: Instant = .zero
+
+    package init(node: Node, write: @escaping @Sendable (String) -> Void) {
+        (self.node, self.write) = (node, write)
+    }
+
+    /// Logs from now until the node stops.
+    package func start() async {
+        let updates: MailboxSequence<RoomUpdate> = await node.updates()
+        let changes: MailboxSequence<(NodeID, PeerChange)> = await node.connectionChanges()
+        Task { for await update in updates { await log(update) } }
+        Task { for await (peer, change) in changes { await log(change, of: peer) } }
+    }
+
+    private func name(_ id: NodeID) async -> String {
+        let name: String =
+            if let member = members[id] { member.name } else { await node.name(of: id) }
+        return name.isEmpty ? id.shortFingerprint : "\(name) (\(id.shortFingerprint))"
+    }
+
+    private func log(_ update: RoomUpdate) async {
+        switch update {
+        case .memberJoined, .memberAway, .memberReturned, .memberLeft, .nameChanged:
+            await logMembers()
+        case .view(let view):
+            // A node that starts alone has had no election.
+            guard let new = view.leader,
+                let former = exchange(&leader, with: new)
+                    ?? view.members.first(where: { $0 != new }),
+                former != new
+            else { return }
+            write("\(await name(new)) leads view \(view.epoch) with \(view.members.count) present")
+        case .merged(let summary):
+            write(
+                "merged a partition: \(summary.applied) applied, \(summary.conflicting) conflicting"
+            )
+        case .writesDiscarded(let count): write("a merge discarded \(count) write(s) of this side")
+        case .inviteUsed(let slot, let guest):
+            write("invitation \(slot) admitted \(await name(guest))")
+        case .inviteBurned(let slot, let reason): write("\(reason) (number \(slot))")
+        case .left:
+            (members, leader) = ([:], nil)
+            if await !node.isStopped { write("this node left the room") }
+        default: break
+        }
+    }
+
+    /// Compares lists, because a member's name arrives after the member.
+    private func logMembers() async {
+        let named: [Member] = await node.members.filter { !$0.isLocal && !$0.name.isEmpty }
+        let current: [NodeID: Member] = Dictionary(named.map { ($0.node, $0) }) {
+            $0.isPresent ? $0 : $1
+        }
+        let former: [NodeID: Member] = exchange(&members, with: current)
+        for (id, member) in former.merging(current, uniquingKeysWith: { $1 }).sorted(by: {
+            $0.key < $1.key
+        }) {
+            let change: String
+            switch (former[id]?.isPresent, current[id]?.isPresent) {
+            case (nil, true?): change = "joined"
+            case (false?, true?): change = "is back"
+            case (true?, false?): change = "is unreachable"
+            case (_?, nil): change = "left"
+            default: continue
+            }
+            write("\(member.name) (\(id.shortFingerprint)) \(change)")
+        }
+    }
+
+    private func log(_ change: PeerChange, of peer: NodeID) async {
+        switch change {
+        case .connected(let address): await logPath(address, to: peer)
+        case .migrated(let path): await logPath(path.remote, to: peer)
+        case .disconnected: paths[peer] = nil
+        case .replacedLocalNode where nextCloneWarning <= node.instant:
+            nextCloneWarning = node.instant + .seconds(60)
+            write("another machine uses this node's identity; \(Self.cloneAdvice)")
+        default: break
+        }
+    }
+
+    private func logPath(_ address: SocketAddress, to peer: NodeID) async {
+        let former: SocketAddress? = paths.updateValue(address, forKey: peer)
+        guard former != address else { return }
+        var text: String = "\(address)"
+        if let relay = address.relayed?.relay {
+            let helper: NodeID? = await node.members.first { $0.node.words.0 == relay }?.node
+            text = if let helper { "via \(await name(helper))" } else { "via another member" }
+        }
+        write("the path to \(await name(peer)) is \(former == nil ? "" : "now ")\(text)")
+    }
+}

@@ -1,0 +1,63 @@
+import MeshTransport
+import MeshWire
+
+/// Asks one peer after another for the members that this node has no connection to.
+///
+/// A query, on CONTROL machine 4, lists the first word of each connected identity. The reply is a
+/// ``DirectoryMessage``, so a complete mesh exchanges no addresses.
+struct Directory {
+    static let queryMachine: UInt8 = 4
+    private static let interval: Duration = .seconds(1)
+    /// Lets connections that come up together share one query.
+    private static let delay: Duration = .milliseconds(50)
+
+    private(set) var deadline: Instant?
+    private var newest: NodeID?
+    private var turn: Int = 0
+
+    /// Replies with the peers that the query lacks and that this node reaches directly.
+    static func reply(
+        to query: RawSpan,
+        from peer: NodeID,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) throws(WireError) {
+        var reader: ByteReader = ByteReader(query)
+        var known: Set<UInt64> = [peer.words.0]
+        for _ in 0..<(try reader.readCount(limit: Limits.members)) {
+            known.insert(try reader.read())
+        }
+        let isLocal: Bool = endpoint.address(of: peer)?.kind == .loopback
+        var entries: [DirectoryMessage.Entry] = []
+        for other in endpoint.directPeers(now: now) where !known.contains(other.words.0) {
+            let addresses: [SocketAddress] = endpoint.addresses(of: other).filter {
+                isLocal || !$0.isLoopback
+            }
+            entries += (addresses.isEmpty ? [SocketAddress(high: 0, low: 0, port: 0)] : addresses)
+                .map { DirectoryMessage.Entry(nodeID: other, address: $0) }
+        }
+        for start in stride(from: 0, to: entries.count, by: DirectoryMessage.entryLimit) {
+            let message: DirectoryMessage = DirectoryMessage(entries: Array(entries[start...]))
+            endpoint.sendControl(machine: DirectoryMessage.machine, message.encoded, to: peer)
+        }
+    }
+
+    mutating func connected(_ peer: NodeID, now: Instant) {
+        (newest, deadline) = (peer, earliest(deadline, now + Self.delay))
+    }
+
+    mutating func advance(links: [Link], endpoint: inout Endpoint, now: Instant) {
+        guard let due = deadline, due <= now else { return }
+        deadline = links.isEmpty ? nil : now + Self.interval
+        let live: [Link] = links.filter {
+            endpoint.lastHeard(of: $0.process.nodeID).map { now - $0 < .seconds(4) } == true
+        }
+        guard !live.isEmpty else { return }
+        turn = (turn + 1) % live.count
+        var writer: ByteWriter = ByteWriter(capacity: 2 + 8 * links.count)
+        writer.writeCount(links.count)
+        for link in links { writer.write(link.process.nodeID.words.0) }
+        let peer: NodeID = newest.take() ?? live[turn].process.nodeID
+        endpoint.sendControl(machine: Self.queryMachine, writer.bytes, to: peer)
+    }
+}
