@@ -58,6 +58,17 @@ struct InvitationTests {
         }
     }
 
+    @Test("the room entered last is resumed, even if it follows another within a second")
+    func latestRoom() throws {
+        try withHomes { host, _ in
+            for name in ["a", "b", "c"] {
+                _ = try host.run("down")
+                _ = try host.up("--room", name)
+                #expect(try host.run("down", "--json").json["resumes"] as? String == name)
+            }
+        }
+    }
+
     @Test("the log names arrivals and departures, and is rotated at its limit")
     func log() throws {
         try withHomes { host, guest in

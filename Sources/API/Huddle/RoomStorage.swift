@@ -43,7 +43,12 @@ final class RoomStorage {
         saving = Task.detached { [store, outcome, previous = saving] in
             await previous?.value
             do {
-                try store.save(stored)
+                // The room saved last is resumed, even within one second or after the clock was set back.
+                var latest: MeshStore.RoomRecord = stored
+                if let other = try? store.load().records.first(where: { $0.room != stored.room }) {
+                    latest.savedSeconds = max(stored.savedSeconds, other.savedSeconds &+ 1)
+                }
+                try store.save(latest)
                 outcome.failure.withLock { $0 = nil }
             } catch {
                 outcome.failure.withLock { $0 = "\(error)" }
