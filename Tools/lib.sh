@@ -60,6 +60,8 @@ has_package() {
     groff-base) command -v groff ;;
     openssh-server) [ -x /usr/sbin/sshd ] ;;
     openssh-client) command -v ssh ;;
+    nftables) [ -x /usr/sbin/nft ] ;;
+    wireguard-tools) command -v wg ;;
     procps) command -v pgrep ;;
     binutils) command -v strip ;;
     dpkg-dev) command -v dpkg-shlibdeps ;;
