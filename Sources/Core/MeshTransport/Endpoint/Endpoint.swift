@@ -3,7 +3,7 @@ package import MeshWire
 
 /// One process's end of every pair: handshakes, keys, admission, and a ``Connection`` a peer.
 ///
-/// Datagrams come in by ``receive(_:from:now:)`` and leave by ``poll(now:into:)``; what happened is
+/// Datagrams come in by ``receive(_:from:to:now:)`` and leave by ``poll(now:into:)``; what happened is
 /// taken by ``nextEvent()``. Between two polls anything may be called; the owner then polls, sends
 /// the batch and waits for the deadline the poll gave. The endpoint has no clock and no chance of
 /// its own: `now`, keys and seed are handed in, so the same inputs give the same bytes.
