@@ -26,6 +26,12 @@ struct Contacts: Sendable {
     static let limit = 640
     /// Dials started in one look.
     static let burst = 16
+    /// The time between dials after a burst, so that the handshakes of a large room do not starve it.
+    private static let spacing: Duration = .milliseconds(150)
+    /// When the dials so far are paid for.
+    private var paidAt: Instant = .zero
+
+    private var nextDial: Instant { paidAt - Self.spacing * (Self.burst - 1) }
 
     /// Notes that `nodeID` may answer at `address`; `isMember` if it was in our room.
     mutating func note(
@@ -62,7 +68,8 @@ struct Contacts: Sendable {
 
     /// Notes the entries of a member's directory.
     ///
-    /// A node's addresses start 250 ms apart (RFC 8305), and the path through that member after a second.
+    /// A node's addresses start 250 ms apart (RFC 8305), and the path through that member after a
+    /// second, or later if many dials are ahead of it.
     mutating func note(
         _ listed: [DirectoryMessage.Entry],
         from member: NodeID,
@@ -85,7 +92,13 @@ struct Contacts: Sendable {
                 relay: member.words.0,
                 peer: entry.nodeID.words.0
             )
-            note(relayed, nodeID: entry.nodeID, isMember: false, delay: .seconds(1), now: now)
+            note(
+                relayed,
+                nodeID: entry.nodeID,
+                isMember: false,
+                delay: .seconds(1) + Self.spacing * (listed.count / 4 * 4),
+                now: now
+            )
         }
     }
 
@@ -101,13 +114,14 @@ struct Contacts: Sendable {
         generator: inout SeededGenerator
     ) -> [Contact] {
         var due: [Contact] = []
-        for index in entries.indices where entries[index].due <= now && due.count < Self.burst {
+        for index in entries.indices where entries[index].due <= now && nextDial <= now {
             guard isNeeded(entries[index]) else {
                 entries[index].due = now + .seconds(1)
                 entries[index].failures = 0
                 continue
             }
             due.append(entries[index])
+            paidAt = max(paidAt, now) + Self.spacing
             entries[index].failures += 1
             if entries[index].dialsLeft != .max { entries[index].dialsLeft -= 1 }
             // A stored address may be long out of date, but a stateful firewall forgets it after 30 s.
@@ -144,6 +158,6 @@ struct Contacts: Sendable {
 
     /// When the next contact is due.
     var deadline: Instant? {
-        entries.lazy.map(\.due).min()
+        entries.lazy.map(\.due).min().map { max($0, nextDial) }
     }
 }

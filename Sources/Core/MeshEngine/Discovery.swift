@@ -12,6 +12,8 @@ struct Announcement: Sendable {
     var isEstranged: Bool
     /// The slot of the code that this node is joining with.
     var wantedSlot: UInt8?
+    /// The number of connections; beacons slow down in a large room.
+    var peerCount: Int = 0
 }
 
 /// What discovery heard: a hint where somebody is, nothing more.
@@ -79,6 +81,8 @@ struct Discovery: Sendable {
     static let probePeriod: Duration = .seconds(1)
     /// Invite beacons that are multicast at a time.
     private static let inviteBurst: Int = 4
+    /// The datagrams per second above which this node postpones its own beacons.
+    private static let crowdedRate: Int = 40
 
     mutating func setRoom(_ secret: RoomSecret?, now: Instant) {
         key = secret.map(BeaconKey.init)
@@ -126,7 +130,8 @@ struct Discovery: Sendable {
         if let key, nextBeacon <= now {
             batch.append(beacon(key, now: now), to: .discovery)
             lastBeacon = now
-            nextBeacon = now + beaconPeriod(announcement, now: now)
+            nextBeacon =
+                now + beaconPeriod(announcement, now: now) * (1 + announcement.peerCount / 12)
         }
         if nextInvite <= now, !announcement.invites.isEmpty {
             let wanted: [InviteAnnouncement] = announcement.invites.filter {
@@ -208,7 +213,12 @@ struct Discovery: Sendable {
         }
         switch MessageType(rawValue: datagram.first ?? 0) {
         case .beacon:
-            return receiveBeacon(datagram, from: source, now: now)
+            return receiveBeacon(
+                datagram,
+                from: source,
+                mayAnswer: announcement.peerCount < 12,
+                now: now
+            )
         case .inviteBeacon:
             guard announcement.isSearching else { return nil }
             guard let beacon = try? InviteBeacon(datagram) else {
@@ -235,6 +245,7 @@ struct Discovery: Sendable {
     private mutating func receiveBeacon(
         _ datagram: RawSpan,
         from source: SocketAddress,
+        mayAnswer: Bool,
         now: Instant
     ) -> DiscoveryHint? {
         guard let key, let beacon = key.open(datagram) else {
@@ -246,7 +257,10 @@ struct Discovery: Sendable {
         let skew = Int64(beacon.timeBucket) - Int64(timeBucket(now))
         // Machines without a clock are welcome; a replayed beacon is a hint at most.
         if abs(skew) > 2 { statistics.skewed += 1 }
-        if beacon.asksForBeacons {
+        if rate.total > Self.crowdedRate {
+            // Many nodes are starting at once, and each beacon wakes all of them.
+            nextBeacon = max(nextBeacon, min(now + .seconds(1), (lastBeacon ?? now) + .seconds(5)))
+        } else if beacon.asksForBeacons, mayAnswer {
             nextBeacon = min(nextBeacon, max(now, (lastBeacon ?? .zero) + Self.spacing))
         }
         return .member(source.with(port: beacon.port), reference: beacon.nodeReference)
@@ -274,7 +288,7 @@ package struct DiscoveryStatistics: Hashable, Sendable {
 /// Counts datagrams a second, by source and in total; fixed in size.
 struct SourceRate: Sendable {
     private var second: Int64 = .min
-    private var total = 0
+    private(set) var total = 0
     private var counts: [(address: SocketAddress, count: Int)] = []
 
     static let perSource = 20

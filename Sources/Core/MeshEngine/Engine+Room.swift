@@ -108,11 +108,11 @@ extension Engine {
         switch hint {
         case .member(let address, let reference):
             guard membership.record != nil else { return }
-            let known = knownNodes.first {
-                discovery.reference(of: $0) == reference
-            }
+            let known: NodeID? =
+                links.first { $0.reference == reference }?.process.nodeID
+                ?? knownNodes.first { discovery.reference(of: $0) == reference }
             if let known, let index = links.firstIndex(where: { $0.process.nodeID == known }) {
-                links[index].isDiscovered = true
+                (links[index].isDiscovered, links[index].reference) = (true, reference)
                 endpoint.addCandidate(address, for: known, now: now)
                 // It lives, and says nothing on its pair: its keys are gone. The endpoint shakes
                 // hands anew as soon as the silence is long enough to be sure.

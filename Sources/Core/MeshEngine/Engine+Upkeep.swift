@@ -181,7 +181,8 @@ extension Engine {
             invites: endpoint.openInvites,
             isSearching: searching,
             isEstranged: isEstranged,
-            wantedSlot: slot
+            wantedSlot: slot,
+            peerCount: links.count
         )
     }
 }

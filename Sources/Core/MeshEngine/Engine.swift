@@ -231,5 +231,7 @@ struct Link: Sendable {
     var heardBytes: UInt64 = 0
     /// Whether its beacons arrive.
     var isDiscovered: Bool = false
+    /// How its beacons name it, once one has arrived.
+    var reference: UInt64?
     var lane: ConsensusLane = ConsensusLane()
 }

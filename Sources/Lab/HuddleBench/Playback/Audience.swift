@@ -12,6 +12,7 @@ final class Audience {
     let film: String
     private let folder: String
     private let fault: String
+    private var link: String?
 
     init(of count: Int, film: String, below folder: String, fault: String) throws(Failure) {
         (self.film, self.folder, self.fault) = (film, folder, fault)
@@ -27,7 +28,7 @@ final class Audience {
     /// Lets one more in.
     @discardableResult
     func add() throws(Failure) -> Viewer {
-        let link = try viewers.first?.take("invite", within: .seconds(20))["link"]?.text
+        link = try link ?? viewers.first?.take("invite", within: .seconds(20))["link"]?.text
         let viewer = try Viewer(
             "v\(viewers.count + 1)",
             film: film,
