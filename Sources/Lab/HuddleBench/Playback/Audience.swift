@@ -28,7 +28,9 @@ final class Audience {
     /// Lets one more in.
     @discardableResult
     func add() throws(Failure) -> Viewer {
-        link = try link ?? viewers.first?.take("invite", within: .seconds(20))["link"]?.text
+        if link == nil {
+            link = try viewers.first?.take("invite", within: .seconds(20))["link"]?.text
+        }
         let viewer = try Viewer(
             "v\(viewers.count + 1)",
             film: film,
