@@ -12,8 +12,13 @@ struct ConsensusLane: Sendable {
     private static let burstBytes: Int = 3000
     private static let longestHold: Duration = .seconds(10)
 
-    /// The transfers on the channel; its queue limit bounds them.
-    private var inFlight: [SendToken: (transfer: Transfer, start: Instant)] = [:]
+    /// The time for one byte on the slowest link that is provided for, 128 kbit/s.
+    private static let slowestByte: Duration = .nanoseconds(62_500)
+
+    /// The transfers on the channel, with the bytes queued up to each; its queue limit bounds them.
+    private var inFlight:
+        [SendToken: (transfer: Transfer, start: Instant, bytes: Int, queued: Int)] = [:]
+    private var queuedBytes: Int = 0
     /// Until when the retries of each transfer are dropped.
     private var holds: [Transfer: Instant] = [:]
     private var burst: (bytes: Int, end: Instant) = (0, .zero)
@@ -36,10 +41,15 @@ struct ConsensusLane: Sendable {
     }
 
     mutating func finish(_ token: SendToken, _ outcome: SendOutcome, now: Instant) {
-        guard let (transfer, start) = inFlight.removeValue(forKey: token) else { return }
+        guard let (transfer, start, bytes, queued) = inFlight.removeValue(forKey: token) else {
+            return
+        }
+        queuedBytes -= bytes
+        // Any longer delay was an outage or a pause, which says nothing about the link's rate.
+        let time: Duration = min(now - start, Self.slowestByte * queued)
         // The leader needs time of the same order to pass a command on to its followers.
         let isHeld: Bool = outcome == .delivered && transfer.awaitsCommit
-        holds[transfer] = isHeld ? now + min((now - start) * 4, Self.longestHold) : nil
+        holds[transfer] = isHeld ? now + min(time * 4, Self.longestHold) : nil
     }
 
     private mutating func enqueue(
@@ -63,7 +73,8 @@ struct ConsensusLane: Sendable {
                 now: now
             )
         else { return }
-        inFlight[token] = (transfer, now)
+        queuedBytes += message.bytes.count
+        inFlight[token] = (transfer, now, message.bytes.count, queuedBytes)
         holds[transfer] = now + .seconds(60)
     }
 }
