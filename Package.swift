@@ -69,6 +69,7 @@ let package = Package(
         .library(name: "CoreTransferable", targets: ["CoreTransferable"]),
         .library(name: "HuddleTesting", targets: ["HuddleTesting"]),
         .library(name: "HuddleMedia", targets: ["HuddleMedia"]),
+        .library(name: "HuddleSQLite", targets: ["HuddleSQLite"]),
         .library(name: "AVFoundation", targets: ["AVFoundation"]),
         .executable(name: "huddle", targets: ["HuddleCommand"]),
     ],
@@ -84,6 +85,7 @@ let package = Package(
         // Without `pkgConfig`, which would warn library users about packages that only the CLI needs.
         .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
         .systemLibrary(name: "CMicrohttpd", path: "Sources/System/CMicrohttpd"),
+        .systemLibrary(name: "CSQLite", path: "Sources/System/CSQLite"),
         .target(
             name: "CBuildInfo",
             path: "Sources/System/CBuildInfo",
@@ -133,6 +135,7 @@ let package = Package(
                 "MeshTimeline", "MeshWire",
             ]
         ),
+        layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus"]),
         layer("CLI/HuddleConsole", ["Huddle", "MeshWire"]),
         layer(
             "CLI/HuddleControl",
@@ -164,7 +167,7 @@ let package = Package(
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
-                "CBuildInfo", "CMicrohttpd", "CQREncode",
+                "HuddleSQLite", "CBuildInfo", "CMicrohttpd", "CQREncode",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -278,7 +281,7 @@ let package = Package(
         tests(
             "CommandTests",
             [
-                "HuddleBench", "HuddleControl", "HuddleConsole",
+                "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshFaults", "MeshTransport",
                 "MeshPlayback",
                 "MeshTimeline", "MeshWire",

@@ -5,7 +5,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
-needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev pkg-config)
+needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libsqlite3-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools)
 
@@ -54,6 +54,7 @@ has_package() {
     libsodium-dev) pkg-config --exists libsodium 2>/dev/null || [ -e /usr/include/sodium.h ] ;;
     libqrencode-dev) pkg-config --exists libqrencode 2>/dev/null || [ -e /usr/include/qrencode.h ] ;;
     libmicrohttpd-dev) pkg-config --exists libmicrohttpd 2>/dev/null || [ -e /usr/include/microhttpd.h ] ;;
+    libsqlite3-dev) [ -e /usr/include/sqlite3.h ] || pkg-config --exists sqlite3 2>/dev/null ;;
     iproute2) command -v ip ;;
     dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;
@@ -62,6 +63,7 @@ has_package() {
     openssh-client) command -v ssh ;;
     nftables) [ -x /usr/sbin/nft ] ;;
     wireguard-tools) command -v wg ;;
+    etcd-server) command -v etcd ;;
     procps) command -v pgrep ;;
     binutils) command -v strip ;;
     dpkg-dev) command -v dpkg-shlibdeps ;;

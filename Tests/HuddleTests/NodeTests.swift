@@ -69,14 +69,14 @@ extension Session {
 struct NodeTests {
     @Test("a stored room's rule is read as it was written; one of a later version is an error")
     func storedPolicy() throws {
-        #expect(try RoomStorage.policy([]) == .available)
+        #expect(try RoomStorage.decode([]).policy == .available)
         for policy in [.available, .majority, .majority(survivor: .seconds(30))]
             as [MeshConsensus.PartitionPolicy]
         {
-            #expect(try RoomStorage.policy(RoomStorage.bytes(policy)) == policy)
+            #expect(try RoomStorage.decode(RoomStorage.encode(policy, nil)).policy == policy)
         }
-        for wrong in [[9], [1, 0], [0, 0]] as [[UInt8]] {
-            #expect(throws: WireError.self, "\(wrong)") { try RoomStorage.policy(wrong) }
+        for wrong in [[9], [1, 0], [0, 0], [0, 3]] as [[UInt8]] {
+            #expect(throws: WireError.self, "\(wrong)") { try RoomStorage.decode(wrong) }
         }
     }
 

@@ -99,7 +99,7 @@ struct Cluster {
         bytes[31] = UInt8(truncatingIfNeeded: index >> 8)
         let node = nodeID ?? NodeID(bytes) ?? .zero
         // Tags grow with the index in the upper byte, so that traces are readable; the rest is random.
-        let incarnation = random.next()
+        let incarnation = ProcessKind.ephemeral.incarnation(random: random.next())
         let tag = UInt64(index + 1) << 56 | incarnation >> 8
         let process = ProcessID(nodeID: node, incarnation: incarnation, tag: tag)
         nodes.append(

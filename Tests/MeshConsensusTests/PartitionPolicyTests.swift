@@ -98,7 +98,7 @@ import Testing
         #expect(try reader.readConfigurations() == all)
         #expect(throws: Never.self) { try reader.finish() }
         // The first one's flags stand behind the count and the epoch.
-        bytes[17] = 4
+        bytes[17] = 8
         reader = ByteReader(bytes.raw)
         #expect(throws: WireError.reserved(at: 17)) { try reader.readConfigurations() }
     }

@@ -356,7 +356,7 @@ struct EngineTests {
                 if case .roomRecord(let record) = event { record } else { nil }
             }.reversed().first
         }
-        let second = EngineWorld(nodes: 3, seed: 2)
+        let second = EngineWorld(nodes: 3)
         for index in 0..<3 {
             second.command(index, .resumeRoom(9, try #require(records[index])))
         }

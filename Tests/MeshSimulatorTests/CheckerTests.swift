@@ -417,7 +417,7 @@ import Testing
         {
             (
                 Self.seen {
-                    $0.tag = tag; $0.role = role
+                    ($0.tag, $0.voter, $0.role) = (tag, tag, role)
                 }, required
             )
         }

@@ -44,7 +44,9 @@ import Testing
             Swarm(seed: $0, nodes: nil, start: Self.start, duration: .seconds(1), shape: .wide)
         }
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
-        let ofHosts: [Swarm.Class] = [.multihoming, .firewall]
+        let ofHosts: [Swarm.Class] = [
+            .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut,
+        ]
         for kind in Swarm.Class.allCases where !(rare + ofHosts).contains(kind) {
             let share = swarms.count { $0.classes.contains(kind) }
             #expect((35...120).contains(share), "\(kind): \(share)")
@@ -54,7 +56,8 @@ import Testing
         let hosts = (1...200).map {
             Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil, shape: .hosts)
         }
-        for kind in ofHosts + [.move] {
+        #expect((80...120).contains(hosts.count { !$0.disks.isEmpty }))
+        for kind in ofHosts + [.move] where kind != .disks {
             #expect((30...70).contains(hosts.count { $0.classes.contains(kind) }))
         }
     }

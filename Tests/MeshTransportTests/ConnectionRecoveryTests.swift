@@ -204,6 +204,18 @@ struct ConnectionRecoveryTests {
         #expect(error == .unsentAcknowledged(50))
     }
 
+    @Test("an acknowledgment of a skipped number breaks the protocol")
+    func skipped() throws {
+        var hand = try Hand()
+        let gap = hand.next
+        hand.connection.markUnsent(space: 1, number: gap)
+        hand.next += 1
+        let last = try hand.message()
+        try hand.acknowledge([last...last])
+        let error = #expect(throws: ProtocolViolation.self) { try hand.acknowledge([0...last]) }
+        #expect(error == .unsentAcknowledged(gap))
+    }
+
     @Test("the second packet is acknowledged at once, a single one after 5 ms — RFC 9000 §13.2")
     func acknowledgmentPolicy() throws {
         var hand = try Hand()

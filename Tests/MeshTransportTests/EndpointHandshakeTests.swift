@@ -243,12 +243,12 @@ import Testing
             let room = Network.room()
             let a = network.addNode(1, room: room)
             let b = network.addNode(2, room: room)
-            b.endpoint.setRoster([], anyoneWithSecret: false, now: network.now)
+            b.endpoint.setRoster([], isOpen: false, now: network.now)
             a.endpoint.dial(.member(address: b.address, expected: b.nodeID), now: network.now)
             network.run(for: .milliseconds(1500))
             #expect(b.connected.isEmpty)
             if isAdded {
-                b.endpoint.setRoster([a.nodeID], anyoneWithSecret: false, now: network.now)
+                b.endpoint.setRoster([a.nodeID], isOpen: false, now: network.now)
             }
             network.run(for: .seconds(20))
             #expect(b.connected.count == (isAdded ? 1 : 0))

@@ -187,6 +187,24 @@ import Testing
         #expect(a.messages == [[7]])
     }
 
+    @Test("a source that floods does not use up the cookies of others")
+    func loudSource() throws {
+        let network = Network()
+        let room = Network.room()
+        let (host, joiner) = (network.addNode(1, room: room), network.addNode(2, room: room))
+        (network.records, network.tap) = (true, { _ in [] })
+        joiner.endpoint.dial(.member(address: host.address, expected: nil), now: network.now)
+        network.run(for: .seconds(1))
+        let first = try #require(network.recorded.first { $0.type == 3 })
+        for number in 0..<25_000 {
+            let source = SocketAddress(172, 16, 0, 1, port: UInt16(1 + number))
+            host.endpoint.receive(first.bytes.raw, from: source, now: network.now)
+        }
+        let before = host.endpoint.statistics.retries
+        host.endpoint.receive(first.bytes.raw, from: joiner.address, now: network.now)
+        #expect(host.endpoint.statistics.retries == before + 1)
+    }
+
     @Test("S13, S16: recorded HS1 from many sources meet RETRY, bounded state and a ratio <= 1")
     func spoofedInitiations() throws {
         let network = Network()

@@ -10,6 +10,8 @@ enum Layers {
         "CMicrohttpd": [],
         "CQREncode": [],
         "CSodium": [],
+        "CSQLite": [],
+        "HuddleSQLite": ["CSQLite", "Huddle", "MeshConsensus"],
         "MeshWire": [],
         "MeshCrypto": ["CSodium", "MeshWire"],
         "MeshTransport": ["MeshCrypto", "MeshWire"],
@@ -55,7 +57,7 @@ enum Layers {
         "HuddleCommand": [
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
-            "MeshStore", "MeshFaults", "CBuildInfo", "CMicrohttpd", "CQREncode",
+            "MeshStore", "MeshFaults", "HuddleSQLite", "CBuildInfo", "CMicrohttpd", "CQREncode",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
@@ -78,6 +80,7 @@ enum Layers {
     static let foreignImports: [String: Set<String>] = [
         "MeshNet": ["Glibc", "Synchronization"],
         "MeshStore": ["Glibc"],
+        "HuddleSQLite": ["Foundation", "Synchronization"],
         "MessageCoding": ["FoundationEssentials"],
         "Huddle": ["FoundationEssentials", "Synchronization"],
         "HuddleConsole": ["Foundation", "Glibc", "Synchronization"],
@@ -124,6 +127,7 @@ enum Layers {
         "Sources/System/MeshNet/EventLoop+Executor.swift",
         "Sources/System/MeshStore/FileCalls.swift",
         "Sources/API/HuddleTesting/GlobalJobs.swift",
+        "Sources/API/HuddleSQLite/SQLiteConnection.swift",
         // The command's own calls of the system: processes, signals, terminal.
         "Sources/CLI/HuddleConsole/ChildProcess.swift",
         "Sources/CLI/HuddleConsole/Signals.swift",
@@ -142,6 +146,7 @@ enum Layers {
         "Sources/Apple/AVFoundation/",
         "Sources/API/HuddleTesting/",
         "Sources/API/HuddleMedia/",
+        "Sources/API/HuddleSQLite/",
         "Sources/Core/MeshFaults/",
         "Sources/Lab/MeshSimulator/",
         // The values of the wire that the public API shows.

@@ -32,8 +32,8 @@ extension HuddleError {
             self.init(
                 .suspended,
                 "too few room members are reachable: \(have) of \(need) required",
-                hint: "reconnect the missing members; if they are permanently gone, or all "
-                    + "members were down at once, run 'huddle adopt'"
+                hint: "start or reconnect the members that were running last; if they are gone "
+                    + "for good, or had no stored state, run 'huddle adopt'"
             )
         case .refused(.notPrimary):
             self.init(
@@ -41,6 +41,13 @@ extension HuddleError {
                 "this operation requires the room's primary partition, and this node is not in it",
                 hint: "wait for the partition to heal, or run 'huddle adopt' if the other "
                     + "members are permanently gone"
+            )
+        case .refused(.noStore):
+            self.init(
+                .suspended,
+                "the request cannot be stored, and may or may not take effect: this node's disk "
+                    + "refuses writes, or no member with a disk is reachable",
+                hint: "run 'huddle status' to see the cause"
             )
         case .refused(let error):
             self.init(.suspended, "the room cannot accept this request now: \(error)")
@@ -97,6 +104,7 @@ extension JoinError {
         case .busy: self = .busy
         case .ownInvite: self = .ownInvite
         case .notAdmitted: self = .notAdmitted
+        case .evicted: self = .evicted
         }
     }
 }

@@ -130,7 +130,7 @@ extension GroupSessionError {
         self =
             switch exit {
             case .duplicateIdentity: .duplicateIdentity
-            case .removed: .removed(by: nil, note: nil)
+            case .removed, .evicted: .removed(by: nil, note: nil)
             case .leaving, .full: .roomLeft
             }
     }

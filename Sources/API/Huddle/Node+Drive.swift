@@ -26,7 +26,12 @@ extension Node {
         let due = timer { $0.releaseDelayed() }
         let rescan = timer { $0.rescanInterfaces() }
         let readers = timer { $0.pollReaders() }
-        timers = [deadline, due, rescan, readers]
+        let timeouts: LoopTimer = timer {
+            $0.requests.expire(now: $0.loop.turnInstant)
+            $0.loop.arm($0.timers[4], at: $0.requests.nextDeadline)
+            $0.loop.spoke()
+        }
+        timers = [deadline, due, rescan, readers, timeouts]
         turnHandler = loop.addTurnHandler { [weak self] in
             self?.assumeIsolated { $0.endTurn() }
         }

@@ -1,4 +1,5 @@
 import MeshMessaging
+import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshSession
@@ -31,6 +32,13 @@ extension Node {
         case .roomRecord(let record):
             if !record.name.isEmpty { roomName = record.name }
             storage.save(record, name: currentRoomName)
+        case .store(let write):
+            storage.write(write) { [weak self, loop] isStored in
+                Task(executorPreference: loop) {
+                    await self?.handle(.stored(write.id, isStored: isStored))
+                }
+            }
+        case .audit(let event): audits.send(event)
         case .view(let summary):
             let wasSuspended = view?.suspension != nil
             view = summary
@@ -55,7 +63,7 @@ extension Node {
         case .evidence(let against): tell(.equivocated(against))
         case .branchDiscarded(let writes): tell(.writesDiscarded(count: writes.count))
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
-            .joinFailed(let request, _),
+            .joinFailed(let request, _), .invitedBack(let request, _), .removed(let request, _),
             .left(let request), .completed(let request, _), .readReady(let request, _):
             requests.answer(request, with: event)
         }
@@ -103,6 +111,10 @@ extension Node {
             Task { await joinSharedSession() }
         case .left(let exit):
             view = nil
+            if exit == .evicted, let record = storage.record {
+                storage.save(record, name: roomName, isEvicted: true)
+                storage.closeDatabase()
+            }
             storage.record = nil
             tell(.left)
             end(nil, GroupSessionError(exit))

@@ -28,16 +28,13 @@ extension Node {
         within timeout: Duration?,
         after command: MeshEngine.Command
     ) async -> Event? {
-        let timer: Task<Void, Never>? = timeout.map { timeout in
-            Task {
-                await sleep(for: timeout)
-                requests.answer(request, with: nil)
-            }
-        }
-        defer { timer?.cancel() }
-        return await withTaskCancellationHandler {
+        await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 requests[request] = .task(continuation)
+                if let timeout, !timers.isEmpty {
+                    requests.limit(request, to: loop.turnInstant + timeout)
+                    loop.arm(timers[4], at: requests.nextDeadline)
+                }
                 handle(command)
                 if timers.isEmpty || Task.isCancelled { requests.answer(request, with: nil) }
             }
@@ -102,6 +99,7 @@ extension Node {
         registry.close()
         roomUpdates.finish()
         peerChanges.finish()
+        audits.finish()
         notices.broadcast.finish()
         contents.removeAll()
     }

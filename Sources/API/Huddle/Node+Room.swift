@@ -1,5 +1,5 @@
 import MeshCrypto
-import MeshEngine
+package import MeshEngine
 import MeshNet
 import MeshSession
 import MeshTransport
@@ -17,16 +17,52 @@ extension Node {
 
     package var members: [Member] {
         let leader = view?.leader
-        let members = (engine.room?.members ?? []).map { member in
-            Member(
-                node: member.process.nodeID,
+        let revoked: Set<NodeID> = engine.roster?.revoked ?? []
+        let listed = (engine.room?.members ?? []).filter { !revoked.contains($0.process.nodeID) }
+        let members = listed.map { member in
+            let node: NodeID = member.process.nodeID
+            // A recovered state still lists the processes from before the restart.
+            let isLocal: Bool = engine.isRecovering ? node == id : member.process == engine.process
+            return Member(
+                node: node,
                 name: shown(member.process).profile.name,
-                isPresent: member.isPresent,
+                isPresent: engine.isRecovering
+                    ? isLocal || engine.isConnected(to: node) : member.isPresent,
                 isLeader: member.process == leader,
-                isLocal: member.process == engine.process
+                isLocal: isLocal,
+                owner: engine.roster?.owners[node],
+                hasTemporaryKey: member.process.kind == .temporary
             )
         }
         return members.sorted { ($0.name, $0.node) < ($1.name, $1.node) }
+    }
+
+    /// The permanent keys that may connect, whether or not they are listed in ``members``.
+    package var admittedKeys: [NodeID] { engine.roster?.permanentMembers ?? [] }
+
+    package func auditEvents() -> MailboxSequence<AuditEvent> { audits.subscribe() }
+
+    func remove(_ member: NodeID) async throws(HuddleError) {
+        guard case .joined = phase else { throw .noRoom }
+        guard member != id else {
+            throw HuddleError(.refused, "a node cannot remove itself", hint: "run 'huddle leave'")
+        }
+        guard case .removed(_, let isDone)? = await perform({ .remove($0, member) }) else {
+            throw abandoned
+        }
+        guard isDone else {
+            throw HuddleError(
+                .refused,
+                "cannot remove \(member.shortFingerprint): it is not a member, another removal is "
+                    + "under way, or the room has reached its limit of removals"
+            )
+        }
+        await finishSaving()
+        guard let failure = storage.failure else { return }
+        throw HuddleError(
+            .roomFile,
+            "the member was removed, but this node has not stored that: \(failure)"
+        )
     }
 
     var roomView: RoomView? { view.map(RoomView.init) }
@@ -55,7 +91,11 @@ extension Node {
 
     // MARK: Invitations
 
-    func invite(uses: Int, lifetime: Duration?) async throws(HuddleError) -> Invite {
+    package func invite(
+        uses: Int,
+        lifetime: Duration?,
+        isForProgram: Bool = false
+    ) async throws(HuddleError) -> Invite {
         guard Invite.useLimits.contains(uses), lifetime.map(Invite.lifetimeLimits.contains) != false
         else {
             throw HuddleError(
@@ -63,7 +103,9 @@ extension Node {
                 "an invitation must have 1 to 1000 uses, and last from 1 s to 30 days"
             )
         }
-        switch await perform({ .openInvite($0, uses: uses, lifetime: lifetime) }) {
+        switch await perform({
+            .openInvite($0, uses: uses, lifetime: lifetime, isForProgram: isForProgram)
+        }) {
         case .inviteOpened(_, let invite)?: return describe(invite)
         case .inviteRefused(_, let refusal)?: throw HuddleError(refusal)
         default: throw abandoned
@@ -132,19 +174,28 @@ extension Node {
         if let entering { requests.answer(entering.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
         storage.record = nil
+        guard let room else { return }
+        storage.delete(room)
         await storage.saving?.value
-        if let room { try storage.delete(room) }
+        guard let failure = storage.failure else { return }
+        throw HuddleError(
+            .roomFile,
+            "left the room, but cannot delete its files: \(failure)",
+            hint: "remove \(configuration.places.rooms)"
+        )
     }
 
     // MARK: Storage
 
     package var storeFailure: String? { storage.failure }
 
+    /// Where a damaged database was moved at the start.
+    package var damagedDatabase: String? { storage.damagedPath }
+
     /// Waits until the room is stored, and tries again if that failed.
     package func finishSaving() async {
         await storage.saving?.value
-        guard storage.failure != nil, let record = storage.record else { return }
-        storage.save(record, name: currentRoomName)
+        storage.retry()
         await storage.saving?.value
     }
 

@@ -12,6 +12,9 @@ extension Node {
     /// The engine's state in figures.
     package var status: EngineStatus { engine.status }
 
+    /// Whether the node is in no room because a member removed it.
+    package var isEvicted: Bool { phase == .left(.evicted) }
+
     /// The present instant, as the run loop read it.
     package var now: Instant { loop.turnInstant }
 

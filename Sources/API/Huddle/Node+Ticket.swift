@@ -19,8 +19,13 @@ extension Node {
         let key: [UInt8] = ticket.suffix(32)
         guard let room = RoomID(ticket.dropLast(32)) else { throw .noRoom }
         let secret: RoomSecret = RoomSecret(room: room, counter: 1, secret: Secret(key.raw))
-        return try await resume(
-            RoomRecord(secret: secret, name: "", addresses: addresses, policy: policy.inner)
+        let record: RoomRecord = RoomRecord(
+            secret: secret,
+            name: "",
+            addresses: addresses,
+            policy: policy.inner
         )
+        guard let resumed = try await resume(record) else { throw .noRoom }
+        return resumed
     }
 }

@@ -1,5 +1,6 @@
 import MeshSession
 import MeshMessaging
+import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshFaults
@@ -80,6 +81,7 @@ public actor Node {
     var addresses: [NodeID: [SocketAddress]] = [:]
     var networks = NearbyNetworks()
     let peerChanges: Broadcast<(NodeID, PeerChange)> = Broadcast(capacity: 1024)
+    let audits: Broadcast<AuditEvent> = Broadcast(capacity: 1024)
 
     /// The clock that the room shares, beside this node's own (`Playback/`).
     nonisolated let sharedClock = Mutex<ClockMap?>(nil)
@@ -102,7 +104,7 @@ public actor Node {
         socket = parts.socket
         discovery = parts.discovery
         host = parts.host
-        storage = RoomStorage(parts.store, folder: parts.configuration.places.rooms)
+        storage = RoomStorage(parts.store, database: parts.configuration.makeDatabase?())
         lock = parts.lock
         secrets = parts.secrets
         received = ReceiveBatch(isUsable: !parts.socket.sockets.isEmpty)
@@ -167,14 +169,27 @@ public actor Node {
         return try await resume(record)
     }
 
-    func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room {
+    /// Returns `nil` if the node turns out to have been removed.
+    func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room? {
+        let state: RecoveredState? = try storage.loadState(of: record.secret.room)
         roomName = record.name
         storage.record = record
-        switch await enter(.resuming, { .resumeRoom($0, record) }) {
+        switch await enter(.resuming, { .resumeRoom($0, record, state: state) }) {
         case .joined?: return Room(node: self, name: record.name)
+        case .joinFailed(_, .evicted)?: return nil
         case .joinFailed(_, let failure)?: throw HuddleError(failure)
         default: throw abandoned
         }
+    }
+
+    /// Resumes a stored room with the secret, the roster and the address that an inviter gave.
+    private func resume(invited granted: MeshEngine.RoomRecord) async throws(JoinError) -> Room {
+        guard var record = try? storage.load(granted.secret.room) else { throw .notAdmitted }
+        var roster: Roster? = granted.roster
+        if let known = record.roster { roster?.merge(known) }
+        (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
+        guard let room = try? await resume(record) else { throw .notAdmitted }
+        return room
     }
 
     /// Enters the room that `invitation` opens.
@@ -187,7 +202,12 @@ public actor Node {
         if case .connecting = phase {} else { roomName = "" }
         let search: Task<Void, Never> = Task { await probeNeighbors() }
         defer { search.cancel() }
-        switch await enter(.joining, { .join($0, invitation.target, at: invitation.addresses) }) {
+        let stored: [RoomID] = storage.roomsWithState
+        switch await enter(
+            .joining,
+            { .join($0, invitation.target, at: invitation.addresses, stored: stored) }
+        ) {
+        case .invitedBack(_, let granted)?: return try await resume(invited: granted)
         case .joined?: return Room(node: self, name: currentRoomName)
         case .joinFailed(_, .notFound)?:
             // Whoever named an address wants to hear of that address.
@@ -221,6 +241,8 @@ public actor Node {
         }
         await finishSaving()
         stopDriving()
+        storage.closeDatabase()
+        await storage.saving?.value
         // Another node may run with this identity now, in this process or another.
         lock = nil
     }

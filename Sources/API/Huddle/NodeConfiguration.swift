@@ -49,6 +49,8 @@ public struct NodeConfiguration: Sendable {
     public var faultSeed: UInt64 = 1
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
+    /// Makes the store of a durable node.
+    package var makeDatabase: (@Sendable () -> any StateDatabase)?
     /// Whether peers are told this host's addresses, so that they can try other paths.
     package var advertisesAddresses: Bool = true
     /// The 32 bytes from which a node without a key file derives its identity; `nil` for a new one.

@@ -39,6 +39,12 @@ struct NodeParts: ~Copyable {
             dataPort: port.port
         )
         engineConfiguration.profile = configuration.profile.inner
+        engineConfiguration.locksSecrets = true
+        if isEphemeral {
+            engineConfiguration.kind = configuration.identitySeed == nil ? .temporary : .ephemeral
+        } else if configuration.makeDatabase != nil {
+            engineConfiguration.kind = .durable(store: 0)
+        }
         if let path = configuration.personKeyFile {
             engineConfiguration.person = try Self.identity(path)
         }

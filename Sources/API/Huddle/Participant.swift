@@ -100,4 +100,8 @@ public struct Member: Hashable, Sendable {
     public let isLeader: Bool
     /// Whether it is this node.
     public let isLocal: Bool
+    /// For a program, the node that let it in; removing that node removes the program too.
+    public let owner: NodeID?
+    /// Whether its key ends with its process.
+    package let hasTemporaryKey: Bool
 }

@@ -15,6 +15,12 @@ struct ProfileCache {
             return entries[index].verified
         }
         guard let member else { return (Profile(), nil) }
+        // A restarted node keeps its name until it has shown its profile again.
+        if process.isDurable, member.profile.isEmpty,
+            let former = entries.last(where: { $0.process.nodeID == process.nodeID })
+        {
+            return former.verified
+        }
         let signed: MemberProfile? = engine.verifiedProfile(of: member)
         let verified: Verified = (
             signed.map { Profile($0) } ?? Profile(), signed?.person.map { PersonKey($0.key) }

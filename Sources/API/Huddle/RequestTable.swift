@@ -1,5 +1,6 @@
 import MeshEngine
 import MeshMessaging
+import MeshWire
 
 /// The requests that the engine has not answered yet.
 struct RequestTable {
@@ -9,6 +10,9 @@ struct RequestTable {
     }
 
     private var waiters: [RequestID: Waiter] = [:]
+    private var deadlines: [RequestID: Instant] = [:]
+    /// No request times out before this.
+    private(set) var nextDeadline: Instant?
 
     /// The numbers of commands and of sends that the application is waiting for.
     var counts: (commands: Int, sends: Int) {
@@ -35,6 +39,19 @@ struct RequestTable {
         case (.send(let tracker), _): _ = tracker.handle(nil)
         }
         waiters.remove(at: index)
+        if !deadlines.isEmpty { deadlines[request] = nil }
+    }
+
+    mutating func limit(_ request: RequestID, to deadline: Instant) {
+        (deadlines[request], nextDeadline) = (deadline, earliest(nextDeadline, deadline))
+    }
+
+    /// Ends the waits whose time is over.
+    mutating func expire(now: Instant) {
+        for request in deadlines.filter({ $0.value <= now }).keys.sorted() {
+            answer(request, with: nil)
+        }
+        nextDeadline = deadlines.values.min()
     }
 
     mutating func abandonAll() {

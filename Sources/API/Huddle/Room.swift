@@ -140,6 +140,16 @@ public struct Room: Sendable {
         try await node.adoptPrimary()
     }
 
+    /// Removes a member and its programs for good, whether or not it is online.
+    ///
+    /// The room's secret is replaced and all open invitations are closed. Other members apply the
+    /// removal as soon as they hear of it. Only a new invitation brings the key back.
+    ///
+    /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/refused`` for this node or an unknown key.
+    public func remove(_ member: NodeID) async throws(HuddleError) {
+        try await node.remove(member)
+    }
+
     /// Leaves the room for good: its keys are forgotten and its file is removed.
     public func leave() async throws(HuddleError) {
         try await node.leaveRoom()

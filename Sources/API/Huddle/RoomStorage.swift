@@ -1,3 +1,4 @@
+import FoundationEssentials
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
@@ -6,42 +7,78 @@ import MeshStore
 import MeshWire
 import Synchronization
 
-/// Keeps the room's record on disk, so that the node can resume it; confined to the node's thread.
+/// Keeps the room's record and state on disk, so that the node can resume it.
+///
+/// Confined to the node's thread. The disk is used on another, in the order of the calls.
 final class RoomStorage {
     private final class Outcome: Sendable {
-        let failure: Mutex<String?> = Mutex(nil)
+        let record: Mutex<String?> = Mutex(nil)
+        let state: Mutex<String?> = Mutex(nil)
     }
+
+    private static let evicted: UInt8 = 0xff
 
     /// The record of the current room.
     var record: MeshEngine.RoomRecord?
-    /// Why the last write failed.
-    var failure: String? { outcome.failure.withLock { $0 } }
-    /// The last write, which waits for those before it.
+    /// What was saved last.
+    private var saved: MeshStore.RoomRecord?
+    /// Why the record or the state could not be written last time.
+    var failure: String? { outcome.record.withLock { $0 } ?? outcome.state.withLock { $0 } }
+    /// The last operation, which waits for those before it.
     private(set) var saving: Task<Void, Never>?
+    /// The path of a damaged database that was set aside.
+    private(set) var damagedPath: String?
 
-    /// `nil` for a simulated node.
+    /// `nil` for a node without files.
     private let store: RoomStore?
-    private let folder: String
+    private let database: (any StateDatabase)?
+    /// Keeps the database's syncs off the threads that tasks share.
+    private let thread: EventLoop?
     private let outcome: Outcome = Outcome()
 
-    init(_ store: RoomStore?, folder: String) {
+    init(_ store: RoomStore?, database: (any StateDatabase)?) {
         self.store = store
-        self.folder = folder
+        self.database = store == nil ? nil : database
+        thread = self.database == nil ? nil : try? EventLoop()
     }
 
-    func save(_ record: MeshEngine.RoomRecord, name: String) {
+    deinit {
+        Task { [saving, thread] in
+            await saving?.value
+            thread?.stop()
+        }
+    }
+
+    private func enqueue(_ operation: @escaping @Sendable () -> Void) {
+        saving = Task.detached(executorPreference: thread) { [previous = saving] in
+            await previous?.value
+            operation()
+        }
+    }
+
+    /// A room that this node was removed from is resumed only by a new invitation, with its values.
+    func save(_ record: MeshEngine.RoomRecord, name: String, isEvicted: Bool = false) {
         self.record = record
-        guard let store else { return }
-        let stored = MeshStore.RoomRecord(
+        let stored: MeshStore.RoomRecord = MeshStore.RoomRecord(
             secret: record.secret,
             name: name,
             addresses: record.addresses,
-            state: record.policy.map(Self.bytes) ?? [],
+            state: Self.encode(record.policy ?? .available, isEvicted ? nil : record.roster)
+                + (isEvicted ? [Self.evicted] : []),
             savedSeconds: SystemClock.unixSeconds()
         )
-        // The disk may take its time, and this thread keeps the room alive meanwhile.
-        saving = Task.detached { [store, outcome, previous = saving] in
-            await previous?.value
+        if let saved,
+            (saved.name, saved.addresses, saved.state) == (name, stored.addresses, stored.state)
+        {
+            return
+        }
+        save(stored)
+    }
+
+    private func save(_ stored: MeshStore.RoomRecord) {
+        guard let store else { return }
+        saved = stored
+        enqueue { [outcome] in
             do {
                 // The room saved last is resumed, even within one second or after the clock was set back.
                 var latest: MeshStore.RoomRecord = stored
@@ -49,64 +86,126 @@ final class RoomStorage {
                     latest.savedSeconds = max(stored.savedSeconds, other.savedSeconds &+ 1)
                 }
                 try store.save(latest)
-                outcome.failure.withLock { $0 = nil }
+                outcome.record.withLock { $0 = nil }
             } catch {
-                outcome.failure.withLock { $0 = "\(error)" }
+                outcome.record.withLock { $0 = "\(error)" }
             }
         }
     }
 
-    func delete(_ room: RoomID) throws(HuddleError) {
-        do {
-            try store?.delete(room)
-        } catch {
-            throw HuddleError(
-                .roomFile,
-                "left the room, but cannot delete its file: \(error)",
-                hint: "remove \(folder)"
-            )
+    /// Saves the record again if that failed.
+    func retry() {
+        if let saved, outcome.record.withLock({ $0 != nil }) { save(saved) }
+    }
+
+    /// Calls `completion` with whether the write and the record that it depends on are on disk.
+    func write(_ write: StorageWrite, completion: @escaping @Sendable (Bool) -> Void) {
+        guard let database, let room = record?.secret.room, let path = store?.databasePath(room)
+        else { return completion(false) }
+        retry()
+        enqueue { [outcome] in
+            guard outcome.record.withLock({ $0 == nil }) else { return completion(false) }
+            var failure: String?
+            do throws(DatabaseError) {
+                try database.write(write, to: path)
+            } catch {
+                // The retry writes the whole state.
+                if case .damaged = error { database.setAside(path) }
+                failure = error.description
+            }
+            outcome.state.withLock { $0 = failure }
+            completion(failure == nil)
         }
     }
 
-    /// The room's rule as the file's state holds it; files of before have none.
-    static func bytes(_ policy: MeshConsensus.PartitionPolicy) -> [UInt8] {
-        var writer = ByteWriter(capacity: 8)
-        policy.encode(into: &writer)
-        return writer.bytes
+    func closeDatabase() { if let database { enqueue { database.close() } } }
+
+    /// Deletes a room's files; ``failure`` says why if some remain.
+    func delete(_ room: RoomID) {
+        guard let store else { return }
+        saved = nil
+        closeDatabase()
+        enqueue { [outcome] in
+            outcome.state.withLock { $0 = nil }
+            do {
+                try store.delete(room)
+                outcome.record.withLock { $0 = nil }
+            } catch {
+                outcome.record.withLock { $0 = "\(error)" }
+            }
+        }
     }
 
-    /// Throws at what this version does not know: another rule would make another room.
-    static func policy(_ bytes: [UInt8]) throws(WireError) -> MeshConsensus.PartitionPolicy {
-        guard !bytes.isEmpty else { return .available }
-        var reader = ByteReader(bytes.raw)
-        let policy = try MeshConsensus.PartitionPolicy(reading: &reader)
-        try reader.finish()
-        return policy
+    /// The rooms whose state this node can go on from.
+    var roomsWithState: [RoomID] {
+        guard let store, database != nil, let records = try? store.load().records else { return [] }
+        return records.map(\.room).filter {
+            FileManager.default.fileExists(atPath: store.databasePath($0))
+        }
     }
 
-    /// The room stored last, if any.
-    func load() throws(HuddleError) -> MeshEngine.RoomRecord? {
+    /// Reads a room's state; a damaged one is set aside for the other members to replace.
+    func loadState(of room: RoomID) throws(HuddleError) -> RecoveredState? {
+        guard let database, let path = store?.databasePath(room) else { return nil }
+        do {
+            return try RecoveredState(room: database.load(from: path))
+        } catch DatabaseError.damaged, is WireError {
+            database.setAside(path)
+            damagedPath = path + ".damaged"
+            return nil
+        } catch {
+            throw HuddleError(.roomFile, "\(error)")
+        }
+    }
+
+    /// The room stored last, or the given one.
+    func load(_ room: RoomID? = nil) throws(HuddleError) -> MeshEngine.RoomRecord? {
         guard let store else { return nil }
         do {
             let contents = try store.load()
             if let failure = contents.failures.first, contents.records.isEmpty { throw failure }
-            guard let stored = contents.records.first else { return nil }
-            return MeshEngine.RoomRecord(
+            let found: MeshStore.RoomRecord? = try contents.records.first {
+                try room == nil ? !Self.decode($0.state).isEvicted : $0.room == room
+            }
+            guard let stored = found else { return nil }
+            var record: MeshEngine.RoomRecord = MeshEngine.RoomRecord(
                 secret: stored.secret,
                 name: stored.name,
-                addresses: stored.addresses,
-                policy: try Self.policy(stored.state)
+                addresses: stored.addresses
             )
-        } catch let error as RoomStoreError {
-            throw HuddleError(.roomFile, error.description)
+            (record.policy, record.roster, _) = try Self.decode(stored.state)
+            return record
         } catch is WireError {
             throw HuddleError(
                 .roomFile,
-                "the saved room uses a partition policy that this version does not support",
-                hint: "upgrade Huddle, or remove \(folder) to discard the room"
+                "the saved room has a format that this version does not support",
+                hint: "upgrade Huddle, or remove \(store.path) to discard the room"
             )
         } catch {
-            preconditionFailure("unexpected error: \(error)")
+            throw HuddleError(.roomFile, "\(error)")
         }
+    }
+
+    /// The `state` of a record's file: the policy, then the format (2) and the roster.
+    ///
+    /// Format 1 ends after the policy, or is empty. A removed node has the byte FF after the policy.
+    static func encode(_ policy: MeshConsensus.PartitionPolicy, _ roster: Roster?) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        policy.encode(into: &writer)
+        return writer.bytes + (roster.map { [2] + $0.encoded } ?? [])
+    }
+
+    static func decode(
+        _ state: [UInt8]
+    ) throws(WireError) -> (policy: MeshConsensus.PartitionPolicy, roster: Roster?, isEvicted: Bool)
+    {
+        guard !state.isEmpty else { return (.available, nil, false) }
+        var reader: ByteReader = ByteReader(state.raw)
+        let policy: MeshConsensus.PartitionPolicy = try .init(reading: &reader)
+        guard reader.remaining > 0 else { return (policy, nil, false) }
+        let format: UInt8 = try reader.read()
+        guard format != evicted else { return (policy, nil, true) }
+        guard format == 2 else { throw .unknownType(format, at: reader.offset - 1) }
+        return (policy, try Roster(decoding: try reader.readBytes(reader.remaining)), false)
     }
 }

@@ -1,4 +1,5 @@
 package import Huddle
+import MeshCrypto
 import MeshWire
 
 /// The chat of a node: the newest lines, and whether the node takes part.
@@ -127,9 +128,9 @@ extension ControlServer {
 
     private func hear(_ messages: MailboxSequence<Message>) async {
         for await message in messages {
-            let name = shown(message.sender.name, message.sender.node)
-            let text = String(decoding: message.payload, as: UTF8.self)
-            record(ChatEvent(from: name, text: text, isLocal: false))
+            var line: ChatEvent = await event(from: message.sender)
+            (line.text, line.isLocal) = (String(decoding: message.payload, as: UTF8.self), false)
+            record(line)
         }
         // The session is over; the next line starts a new one.
         chat.session = nil
@@ -138,18 +139,26 @@ extension ControlServer {
     private func hear(_ changes: MailboxSequence<ParticipantChange>) async {
         for await change in changes {
             switch change {
-            case .joined(let participant): announce(.joined, participant)
-            case .away(let participant): announce(.away, participant)
-            case .returned(let participant): announce(.returned, participant)
-            case .left(let participant): announce(.left, participant)
+            case .joined(let participant): await announce(.joined, participant)
+            case .away(let participant): await announce(.away, participant)
+            case .returned(let participant): await announce(.returned, participant)
+            case .left(let participant): await announce(.left, participant)
             case .lead, .profile: break
             }
         }
     }
 
-    private func announce(_ kind: EventKind, _ participant: Participant) {
+    private func announce(_ kind: EventKind, _ participant: Participant) async {
         guard participant.node != node.id else { return }
-        publish("chat", kind, ChatEvent(from: shown(participant.name, participant.node)))
+        publish("chat", kind, await event(from: participant))
+    }
+
+    private func event(from who: Participant) async -> ChatEvent {
+        ChatEvent(
+            from: shown(who.name, who.node),
+            fingerprint: who.node.fingerprint,
+            label: await label(who.name, who.node)
+        )
     }
 
     private func record(_ line: ChatEvent) {
@@ -175,6 +184,7 @@ extension ControlServer {
                 }
             case .inviteBurned(let slot, let reason):
                 publish("invites", .inviteBurned, InviteEvent(slot: slot, reason: reason))
+            case .nameChanged(let member, _): await noteMembers(renamed: member)
             case .view(let view): await publishView(view)
             case .merged(let summary):
                 let event = MergeEvent(

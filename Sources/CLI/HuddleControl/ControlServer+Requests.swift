@@ -24,9 +24,16 @@ extension ControlServer {
         case .dialMembers(let addresses): return try await dialMembers(at: parse(addresses))
         case .adoptPrimary: return try await adoptPrimary()
         case .leaveRoom: return try await leaveRoom()
-        case .openInvite(let uses, let seconds):
+        case .removeMember(let member): return try await removeMember(member)
+        case .openInvite(let uses, let seconds, let isForProgram):
             let lifetime: Duration = .seconds(seconds ?? 600)
-            return try await describe(requireRoom().invite(uses: uses ?? 1, lifetime: lifetime))
+            return try await describe(
+                requireRoom().node.invite(
+                    uses: uses ?? 1,
+                    lifetime: lifetime,
+                    isForProgram: isForProgram == true
+                )
+            )
         case .listInvites: return InviteList(invites: await node.invites.map(describe))
         case .closeInvites(let slot): await node.closeInvites(slot: slot)
         case .setFault(let cut, let to, let conditions, let direction, let duration):
@@ -99,7 +106,9 @@ extension ControlServer {
         // The room that the next 'up' goes back to, which need not be one that this node is in.
         await node.finishSaving()
         let room = await node.roomToResume()
-        let isLost = await holdsValuesAlone()
+        let isStored: Bool =
+            await node.storeFailure == nil && node.configuration.makeDatabase != nil
+        let isLost = await holdsValuesAlone() && !isStored
         onDown()
         return Shutdown(
             pid: ProcessInfo.processInfo.processIdentifier,
@@ -109,32 +118,12 @@ extension ControlServer {
     }
 
     /// Whether the room has values, and nobody else who is there to keep them.
-    private func holdsValuesAlone() async -> Bool {
+    func holdsValuesAlone() async -> Bool {
         guard let room = await node.room,
             await !room.members.contains(where: { !$0.isLocal && $0.isPresent })
         else { return false }
         for session in await room.sessions where await !session.values.all.isEmpty { return true }
         return false
-    }
-
-    private func verify(_ text: String) async throws -> KeyOwner {
-        guard let wanted = NodeID(fingerprint: text) else {
-            throw ControlFailure(
-                "mistyped",
-                "invalid fingerprint: a full fingerprint has 52 characters",
-                hint: "run 'huddle keys' on the other machine to show it",
-                exit: 2
-            )
-        }
-        let found = await node.members.first { $0.node == wanted }
-        guard let found else {
-            throw ControlFailure(
-                "noMatch",
-                "no member of this room has that fingerprint",
-                hint: "'huddle status --json' lists the members' fingerprints"
-            )
-        }
-        return KeyOwner(name: shown(found.name, found.node), isLocal: found.isLocal)
     }
 
     /// A node's name, or the beginning of its fingerprint where it shows none.

@@ -70,7 +70,8 @@ extension ControlServer {
 
     func isRoomUnused() async -> Bool {
         guard let room = await node.room, room.name == unusedRoom,
-            await room.view?.epoch.counter == 1, await node.status.openInvites == 0
+            await node.wasAlwaysAlone, await node.admittedKeys.count == 1,
+            await node.status.openInvites == 0
         else { return false }
         for session in await room.sessions where await !session.values.all.isEmpty { return false }
         return true
@@ -91,13 +92,17 @@ extension ControlServer {
             try removal.get()
             throw HuddleError.noRoom
         }
-        let name = await node.nameOfRoom
+        let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone())
         try await node.leaveRoom()
         if case .failure(var failure as ControlFailure) = removal {
             failure.message = "left the room, but \(failure.message)"
             throw failure
         }
-        return LeftRoom(room: entry == .joining ? nil : name, stopped: entry?.rawValue)
+        return LeftRoom(
+            room: entry == .joining ? nil : name,
+            stopped: entry?.rawValue,
+            losesValues: isAlone ? true : nil
+        )
     }
 
     func describe(_ invite: Invite) -> InviteInfo {

@@ -14,6 +14,7 @@ extension ControlServer {
         let incompatible: [Status.Mismatch] = status.versionMismatches.map {
             Status.Mismatch(address: "\($0.address)", protocolVersion: Int($0.version))
         }
+        let keyChanges: [KeyChange] = await node.members.compactMap(keyChange)
         return await Status(
             node: Status.Process(
                 name: node.configuration.displayName,
@@ -33,6 +34,8 @@ extension ControlServer {
             incompatible: incompatible.isEmpty ? nil : incompatible,
             faults: node.withFaults(\.entries.isEmpty) ? nil : listFaults(),
             storeFailure: node.storeFailure,
+            damagedDatabase: node.damagedDatabase,
+            keyChanges: keyChanges.isEmpty ? nil : keyChanges,
             messages: node.messageStatistics,
             isCloned: status.replacedAt.flatMap {
                 status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
@@ -49,6 +52,7 @@ extension ControlServer {
             case .left: .left
             }
         guard let room = await node.room else {
+            if await node.isEvicted { return Status.Room(phase: .left, reason: RoomLog.evicted) }
             if case .left(let exit) = status.phase, let reason = Self.words(exit) {
                 return Status.Room(phase: phase, reason: reason)
             }
@@ -62,7 +66,8 @@ extension ControlServer {
                 fingerprint: $0.node.fingerprint,
                 isPresent: $0.isPresent,
                 isLeader: $0.isLeader,
-                isLocal: $0.isLocal
+                isLocal: $0.isLocal,
+                owner: $0.owner?.fingerprint
             )
         }
         return await Status.Room(
@@ -88,6 +93,7 @@ extension ControlServer {
         switch exit {
         case .leaving: nil
         case .removed: "the room removed this node"
+        case .evicted: RoomLog.evicted
         case .full: "the room is full"
         case .duplicateIdentity:
             "another machine uses this node's identity: \(RoomLog.cloneAdvice)"
@@ -98,12 +104,17 @@ extension ControlServer {
         guard let room = await node.room else { return [] }
         var list: [SessionInfo] = []
         for session in await room.sessions {
-            let participants = await session.participants.map {
-                SessionInfo.Participant(
-                    id: hexadecimal($0.participantID.bytes),
-                    name: shown($0.name, $0.node),
-                    number: Int($0.number),
-                    isPresent: $0.isPresent
+            var participants: [SessionInfo.Participant] = []
+            for who in await session.participants {
+                participants.append(
+                    SessionInfo.Participant(
+                        id: hexadecimal(who.participantID.bytes),
+                        name: shown(who.name, who.node),
+                        number: Int(who.number),
+                        isPresent: who.isPresent,
+                        fingerprint: who.node.fingerprint,
+                        label: await label(who.name, who.node)
+                    )
                 )
             }
             let lead = await session.lead
@@ -165,7 +176,8 @@ extension ControlServer {
                 retransmittedBytes: figures?.retransmittedBytes
             )
         }
-        return PeerList(peers: peers)
+        let offline: [MemberKey] = await offlineMembers()
+        return PeerList(peers: peers, offline: offline.isEmpty ? nil : offline)
     }
 
     private func milliseconds(_ duration: Duration?) -> Double? {

@@ -15,6 +15,8 @@ package actor ControlServer {
     private var nextConnection = 1
     var chat = ChatRoom()
     var notices = NoticeLog()
+    var knownKeys: KnownKeys
+    var isSavingKeys: Bool = false
     let probes: ProbeService
     private var watches: [Int: Task<Void, Never>] = [:]
     private var nextWatch = 1
@@ -25,6 +27,8 @@ package actor ControlServer {
     let onDown: @Sendable () -> Void
     /// Called for each notice from a member.
     let onNotice: @Sendable (NoticeInfo) -> Void
+    /// Writes a line to the node's log.
+    let log: @Sendable (String) -> Void
     /// The program's version, as `status` reports it.
     let version: String
 
@@ -37,13 +41,15 @@ package actor ControlServer {
         node: Node,
         path: String,
         version: String,
+        log: @escaping @Sendable (String) -> Void = { _ in },
         onNotice: @escaping @Sendable (NoticeInfo) -> Void,
         onDown: @escaping @Sendable () -> Void
     ) throws(ControlFailure) {
         self.node = node
         loop = node.loop
         probes = ProbeService(node: node)
-        self.version = version
+        (self.version, self.log) = (version, log)
+        knownKeys = KnownKeys(path: node.configuration.places.data + "/known-keys")
         self.onNotice = onNotice
         self.onDown = onDown
         started = SystemClock.now()
@@ -100,6 +106,7 @@ package actor ControlServer {
         if let registration { loop.remove(registration) }
         registration = nil
         listener.close()
+        saveKeys()
         for task in watches.values { task.cancel() }
         watches = [:]
         for id in connections.keys { close(id) }

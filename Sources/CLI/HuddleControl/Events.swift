@@ -12,6 +12,9 @@ package struct ChatEvent: Codable, Sendable {
     package var text: String?
     package var isLocal: Bool?
     package var isHistory: Bool?
+    package var fingerprint: String?
+    /// `from` with the start of the fingerprint, if another member has the same name.
+    package var label: String?
 }
 
 /// The end of an invitation: the guest's `name`, or the `reason` why it became invalid.

@@ -10,7 +10,8 @@ package enum Request: Codable, Sendable {
     case createRoom(name: String)
     case joinRoom(target: String, at: String? = nil, addresses: [String]? = nil)
     case dialMembers(addresses: [String])
-    case openInvite(uses: Int? = nil, seconds: Int? = nil)
+    case openInvite(uses: Int? = nil, seconds: Int? = nil, isForProgram: Bool? = nil)
+    case removeMember(member: String)
     case closeInvites(slot: Int? = nil)
     case adoptPrimary, leaveRoom, listInvites, listFaults, listNotices
     case setFault(
@@ -68,6 +69,7 @@ package enum Request: Codable, Sendable {
         case joinRoom = "room.join"
         case adoptPrimary = "room.adopt"
         case leaveRoom = "room.leave"
+        case removeMember = "room.remove"
         case dialMembers = "room.dial"
         case listInvites = "invite.list"
         case openInvite = "invite.open"

@@ -1,6 +1,29 @@
 package import Huddle
 
-package struct PeerList: Codable, Sendable { package let peers: [PeerInfo] }
+package struct PeerList: Codable, Sendable {
+    package let peers: [PeerInfo]
+    /// The members whose nodes are stopped; absent if there are none.
+    package var offline: [MemberKey]?
+}
+
+/// A member that may be offline, and the response to `room.remove`.
+package struct MemberKey: Codable, Hashable, Sendable {
+    package let name: String
+    package let fingerprint: String
+}
+
+/// A member whose name this node knows with another key.
+package struct KeyChange: Codable, Sendable {
+    package let name: String
+    package let fingerprint: String
+    package let expected: String
+
+    package var message: String {
+        "'\(name)' has the key \(fingerprint.prefix(8)), but that name is also known with the key "
+            + "\(expected.prefix(8)); confirm the member's key with 'huddle keys verify'"
+    }
+}
+
 package struct SessionList: Codable, Sendable { package let sessions: [SessionInfo] }
 package struct ValueList: Codable, Sendable { package let values: [ValueInfo] }
 package struct NoticeList: Codable, Sendable { package let notices: [NoticeInfo] }
@@ -26,6 +49,8 @@ package struct EnteredRoom: Codable, Sendable {
 package struct LeftRoom: Codable, Sendable {
     @Nullable package var room: String?
     package var stopped: String?
+    /// Present if the room had values and no other member was online.
+    package var losesValues: Bool?
 }
 
 /// The response to `invite.open`.

@@ -3,12 +3,15 @@ import MeshCrypto
 import MeshEngine
 import MeshWire
 
-/// Writes a line for each arrival, departure, election, merge and change of path.
+/// Writes a line for each arrival, departure, removal, wrong guess, election, merge and change of path.
 package actor RoomLog {
     /// What to do when two machines use one identity.
     package static let cloneAdvice: String =
         "on the copy, run 'huddle down', delete the file that 'huddle keys path' shows, "
         + "and start it again; then restart the original if it has lost its room"
+
+    static let evicted: String =
+        "a member removed this node from the room; only a new invitation brings it back"
 
     private let node: Node
     private let write: @Sendable (String) -> Void
@@ -25,7 +28,9 @@ package actor RoomLog {
     package func start() async {
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
         let changes: MailboxSequence<(NodeID, PeerChange)> = await node.connectionChanges()
+        let audits: MailboxSequence<AuditEvent> = await node.auditEvents()
         Task { for await update in updates { await log(update) } }
+        Task { for await event in audits { await log(event) } }
         Task { for await (peer, change) in changes { await log(change, of: peer) } }
     }
 
@@ -59,6 +64,18 @@ package actor RoomLog {
             (members, leader) = ([:], nil)
             if await !node.isStopped { write("this node left the room") }
         default: break
+        }
+    }
+
+    private func log(_ event: AuditEvent) async {
+        switch event {
+        case .wrongGuess(let slot, let source):
+            write("wrong guess at invitation \(slot) from \(source)")
+        case .removed(let member, let author):
+            write("\(await name(member)) was removed by \(await name(author))")
+        case .evicted: write(Self.evicted)
+        case .secretsNotLocked:
+            write("cannot lock the keys in memory, so they may reach swap; raise 'ulimit -l'")
         }
     }
 

@@ -52,6 +52,8 @@ package struct Status: Codable, Sendable {
         package let isPresent: Bool
         package let isLeader: Bool
         package let isLocal: Bool
+        /// For a program, the fingerprint of the node that let it in.
+        package var owner: String?
     }
 
     package struct Mismatch: Codable, Sendable {
@@ -66,6 +68,9 @@ package struct Status: Codable, Sendable {
     package var incompatible: [Mismatch]?
     package var faults: FaultList?
     package var storeFailure: String?
+    /// Where a damaged database was moved when the node started.
+    package var damagedDatabase: String?
+    package var keyChanges: [KeyChange]?
     package var messages: MessageStatistics?
     /// Present if a peer has accepted another process with this node's identity in the last minute, or
     /// before this node lost its room.
@@ -78,9 +83,13 @@ package struct Status: Codable, Sendable {
                 ? [("another machine uses this node's identity", RoomLog.cloneAdvice)] : [])
     }
 
+    package static func warning(damagedDatabase path: String) -> String {
+        "the room's database was damaged and is now '\(path)'; its state comes from the other members"
+    }
+
     package static func warning(storeFailure: String) -> (message: String, fix: String) {
         (
-            "the room cannot be stored, so a restart may lose it: \(storeFailure)",
+            "the room cannot be stored, so writes may be refused and a restart may lose it: \(storeFailure)",
             "free some disk space or correct the permissions; the node keeps trying"
         )
     }
@@ -93,6 +102,9 @@ package struct SessionInfo: Codable, Sendable {
         package let name: String
         package let number: Int
         package let isPresent: Bool
+        package var fingerprint: String?
+        /// The name with the start of the fingerprint, if another member has the same name.
+        package var label: String?
     }
 
     package let id: String

@@ -74,7 +74,7 @@ extension ConsensusCore {
             else { return }
             if !attempt.wills.contains(process.tag) { self.attempt?.wills.append(process.tag) }
             tickAsking()
-        } else if would.lastView == view?.epoch {
+        } else if would.lastView == view?.epoch || prefersQuorum && would.lastView != .zero {
             // Somebody in my view holds a live leader: nothing has changed, and I wait.
             self.attempt = nil
             campaignAt = now + .milliseconds(50)

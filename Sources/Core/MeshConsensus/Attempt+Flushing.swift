@@ -140,7 +140,8 @@ extension ConsensusCore {
         for index in 0..<attempt.promises.count {
             let tag = attempt.promises.tags[index]
             let promise = attempt.promises.values[index]
-            guard tag != me.tag, promise.lastView != .zero, !isOnLine(promise, attempt.flushed)
+            guard tag != me.tag, promise.lastView != .zero,
+                !isOnLine(promise, of: tag, attempt.flushed)
             else { continue }
             if history.covers(promise.head) || attempt.branch?.history.covers(promise.head) == true
             {
@@ -153,10 +154,11 @@ extension ConsensusCore {
         installOwn(parents)
     }
 
-    private func isOnLine(_ promise: Message.Promise, _ flushed: Log?) -> Bool {
+    private func isOnLine(_ promise: Message.Promise, of tag: UInt64, _ flushed: Log?) -> Bool {
         let index = promise.head.index
         if let flushed, index > log.head { return flushed.holds(index, promise.headHash) }
-        if index < log.base.index { return true }
+        // Below the log's base, only the history can tell where an outsider's branch belongs.
+        if index < log.base.index { return view?.member(tag: tag) != nil }
         return log.holds(index, promise.headHash)
     }
 }

@@ -39,12 +39,13 @@ extension ConsensusCore {
     var knownRequired: [PrimaryConfiguration] {
         guard let view else { return isResumed ? [.unknown] : [] }
         guard view.primary else { return view.required }
-        let own = PrimaryConfiguration(
+        var own = PrimaryConfiguration(
             epoch: view.epoch,
-            tags: view.tags,
+            tags: view.voters,
             isCommitted: isViewCommitted,
             isForced: view.forced
         )
+        own.isDurable = view.isDurable
         return isViewCommitted ? [own] : (view.required + [own]).united()
     }
 
@@ -69,6 +70,7 @@ extension ConsensusCore {
             preparing.outside.contains(process)
                 && (silent.contains(process) || mayForm && !preparing.leavers.contains(process))
         }) {
+            guard isPromiseStored else { return }
             return mayForm ? finishPreparing() : standBack()
         }
         let dropped = silent.filter { !preparing.outside.contains($0) }.map(\.tag)
@@ -139,7 +141,16 @@ extension ConsensusCore {
         } else if view?.epoch == epoch {
             return sendInstalled(to: process)
         }
-        send(.promise(ownPromise), to: process, epoch: epoch)
+        sendPromise(to: process)
+    }
+
+    mutating func sendPromise(to process: ProcessID) {
+        guard isPromiseStored else {
+            // The probe tells the proposer how long the disk is taking.
+            if exchange(&isReplyOwed, with: true) { sendProbe(to: process) }
+            return
+        }
+        send(.promise(ownPromise), to: process, epoch: promised)
     }
 
     mutating func receivePromise(

@@ -92,7 +92,7 @@ extension ConsensusCore {
         var members = view.members.filter { member in
             !suspects.contains(member.process.tag) && !gone.contains(member.process)
         }
-        var departed = gone.filter { view.contains($0) }
+        var departed = gone.filter { view.contains($0) || replica.estranged.contains($0) }
         for index in 0..<learners.count {
             let learner = learners.values[index]
             guard learner.isReady, members.count < Limits.members else { continue }

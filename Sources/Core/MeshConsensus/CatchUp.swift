@@ -126,7 +126,7 @@ extension ConsensusCore {
         switch offer {
         case .refusal(let refusal):
             guard running.target == nil else { return }
-            if role == .joining {
+            if role == .joining || prefersQuorum {
                 end(.refused(refusal))
             } else if refusal == .buried {
                 end(.left(.kicked))
@@ -155,7 +155,9 @@ extension ConsensusCore {
         catchUp?.progressAt = now
         if catchUp?.target == nil {
             // A learner writes into its own log; what stands there goes only when it differs.
-            guard index >= replica.applied.index else { return standApart() }
+            guard index >= max(replica.applied.index, recovery?.protected.index ?? 0) else {
+                return standApart()
+            }
             guard let position = log.position(at: index), let hash = log.hash(at: index) else {
                 return
             }
@@ -363,9 +365,11 @@ extension ConsensusCore {
         if catchUp?.target == nil {
             // Who has answered for its log goes no way back.
             guard role == .joining || restored.applied.index >= replica.applied.index else {
+                if recovery?.protected ?? .zero != .zero { standApart() }
                 return
             }
             guard role == .joining || continuesMine(restored) else { return standApart() }
+            recovery?.protected = .zero
             self.log = log
             replica = restored
             commit = restored.applied.index
@@ -402,6 +406,7 @@ extension ConsensusCore {
     /// Whether a state holds all that I have committed, as every state of the one line does.
     private func continuesMine(_ other: Replica) -> Bool {
         let history = Lineage(views: other.lineage, head: other.applied.index)
+        if let end = recovery?.protected, end != .zero { return history.covers(end) }
         // What is older than the lineage's record is older than any split that is still open.
         return replica.applied == .zero || history.covers(replica.applied)
             || replica.applied.epoch < other.lineage.first?.epoch ?? .zero
@@ -411,6 +416,7 @@ extension ConsensusCore {
     private mutating func standApart() {
         joinVia.removeAll { $0 == catchUp?.source }
         catchUp = nil
+        recovery?.hasDiverged = true
         goOnSoon()
     }
 

@@ -56,6 +56,7 @@ extension ConsensusCore {
 
     mutating func submit(_ command: Command, now time: Instant) throws(SubmitError) -> Ticket {
         enter(time)
+        if isHalted { throw .noStore }
         if role == .suspended { throw suspension }
         guard role == .member || role == .leader, departure == nil else { throw .notJoined }
         guard command.payload.count <= Limits.commandBytes else {
@@ -82,6 +83,10 @@ extension ConsensusCore {
     mutating func read(_ level: ReadLevel, after: Position?, now time: Instant) -> Ticket {
         enter(time)
         let ticket = client.ticket()
+        if isHalted, level == .linearizable {
+            output.events.append(.readRefused(ticket, .noStore))
+            return ticket
+        }
         if client.reads.count >= ConsensusLimits.reads { client.reads.removeFirst() }
         client.reads.append(
             .init(
@@ -292,7 +297,7 @@ extension ConsensusCore {
             return nil
         }
         guard isAdmitting else { return nil }
-        if command.level == .durable { return .noStore }
+        if command.level == .durable, !view.isDurable { return .noStore }
         if command.requiresPrimary, !isPrimary { return .notPrimary }
         guard !command.requiresPrimary || unconfirmedCount < ConsensusLimits.unconfirmed else {
             return .busy
@@ -317,12 +322,16 @@ extension ConsensusCore {
                 }
             }
         }
-        guard keepsPace(command) else { return .busy }
+        guard keepsPace(command), leader.budget.allows(command.origin.nodeID, now: now) else {
+            return .busy
+        }
         guard verify(command) else {
             statistics.badSignatures += 1
             return .badSignature
         }
         takePace(command)
+        let now: Instant = now
+        leading?.budget.charge(command, now: now)
         let position = Position(epoch: view.epoch, index: log.head + 1)
         log.append(Entry(position: position, body: .command(command)), digest: digest)
         log.markVerified(position.index)
@@ -493,7 +502,11 @@ extension ConsensusCore {
         guard let place = client.pending.firstIndex(where: { $0.command.sequence == sequence })
         else { return }
         let pending = client.pending.remove(at: place)
-        output.events.append(.completed(pending.ticket, result))
+        // A view without disks may have inherited the command and committed it.
+        let isStored: Bool =
+            view?.isDurable == true && (isViewCommitted || replica.view?.isDurable == true)
+        let isRefused: Bool = pending.command.level == .durable && !isStored
+        output.events.append(.completed(pending.ticket, isRefused ? .failure(.noStore) : result))
     }
 
     private mutating func completeEarly(_ sequence: UInt64, _ position: Position) {

@@ -51,6 +51,21 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     /// room's first: what the room had decided is not known here.
     package mutating func resume(now: Instant) { core.create(isFounding: false, now: now) }
 
+    /// Goes on from a predecessor's disk.
+    ///
+    /// Where the policy allows it, the process starts a branch if it finds no quorum within `window`.
+    package mutating func recover(_ state: RecoveredState, within window: Duration, now: Instant) {
+        core.recover(state, within: window, now: now)
+    }
+
+    /// Whether the process has recovered a state and is in no view yet.
+    package var isRecovering: Bool { core.recovery != nil }
+
+    /// Takes the outcome of a write from ``ConsensusOutput/writes``.
+    package mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) {
+        core.finishWrite(id, isStored: isStored, now: now)
+    }
+
     /// Makes the component that this process hears the room's primary one, by a person's word.
     ///
     /// For when those who had the weight are gone for good. The view and all after it say `forced`: if

@@ -40,12 +40,18 @@ extension ConsensusCore {
         links.index(of: tag).map { links.values[$0].slack(now: now) } ?? .zero
     }
 
+    /// The slack without the disk's part, for messages that wait for no disk.
+    func networkSlack(_ tag: UInt64) -> Duration {
+        guard let index = links.index(of: tag) else { return .zero }
+        return max(.zero, links.values[index].slack(now: now) - links.values[index].diskDelay)
+    }
+
     /// W: silence after which probing starts.
     func probeStart(_ tag: UInt64) -> Duration {
         let queue: Duration? = links.index(of: tag).map {
             links.values[$0].detector.queueAllowance(now: now)
         }
-        return awaitedInterval * 3 / 2 + (slack(tag) + (queue ?? .zero)) / 2
+        return awaitedInterval * 3 / 2 + (networkSlack(tag) + (queue ?? .zero)) / 2
     }
 
     /// D on a LAN: its start by the view's size, raised by `caution` and own health.
@@ -123,7 +129,9 @@ extension ConsensusCore {
 
     /// Own health and marks of shaky links.
     mutating func tickLocal() {
-        largestSlack = links.values.reduce(.zero) { max($0, $1.slack(now: now)) }
+        largestSlack = links.values.reduce(writer?.delay(now: now) ?? .zero) {
+            max($0, $1.slack(now: now))
+        }
         if health > 0, now - healthAt >= .seconds(1) {
             health -= 1
             healthAt = now
@@ -157,7 +165,7 @@ extension ConsensusCore {
 
     /// The next time that a monitored link wants attention.
     var nextMonitorDue: Instant {
-        guard let view, role != .joining else { return .distantFuture }
+        guard let view, role != .joining, recovery == nil else { return .distantFuture }
         // A follower that has promised watches nobody before its patience ends.
         let isLeading = isLeading
         let isPatient = !isLeading && promised > view.epoch && now < nextPatienceDue

@@ -5,7 +5,10 @@ extension ConsensusCore {
     mutating func installOwn(_ strangers: [Epoch]) {
         guard let attempt else { return }
         let required = required(of: attempt)
-        let isPrimary = required.areOutweighed(by: attempt.promises.tags)
+        let keepsDisks: Bool =
+            attempt.members.contains(where: \.process.isDurable)
+            || !required.contains(where: \.isDurable)
+        let isPrimary = keepsDisks && required.areOutweighed(by: votes(of: attempt.promises.tags))
         guard isPrimary || !followsMajority || attempt.force != .none else { return standBack() }
         if let flushed = attempt.flushed {
             log.truncate(after: flushed.base.index)
@@ -17,6 +20,7 @@ extension ConsensusCore {
         var members = attempt.members
         for index in members.indices where members[index].joined == .zero {
             members[index].joined = start
+            members[index].ability = attempt.promises[members[index].process.tag]?.ability ?? 0
         }
         members.sort(by: Member.outranks)
         // Once a person has overruled the weights, the room's later views say so too.
@@ -26,10 +30,16 @@ extension ConsensusCore {
         var parents = Set(strangers)
         if let view { parents.insert(view.epoch) }
         if let handed = attempt.branch { parents.insert(handed.branch.epoch) }
+        // A process whose store is in use again has ended for good.
+        let replaced: [ProcessID] = ((view?.members ?? []).map(\.process) + replica.estranged)
+            .filter { old in
+                members.contains { $0.process.voter == old.voter }
+                    && !members.contains { $0.process == old }
+            }
         let next = View(
             epoch: epoch,
             members: members,
-            departed: attempt.departed.sorted(),
+            departed: Array(Set(attempt.departed + replaced).sorted().prefix(Limits.members * 2)),
             parents: parents.sorted(),
             required: required,
             start: start,
@@ -144,7 +154,7 @@ extension ConsensusCore {
             output.events.append(.leaderChanged(next.leader))
         }
         if next.contains(me) {
-            joinVia = []
+            (joinVia, recovery) = ([], nil)
             become(.member)
         } else if policy.isMajority, departure == nil, !next.departed.contains(me) {
             // Installed for its weight alone: back in by the front door.
@@ -234,6 +244,7 @@ extension ConsensusCore {
 
     mutating func sendInstalled(to process: ProcessID) {
         guard let view else { return }
+        guard isViewStored else { return isReplyOwed = true }
         let start = view.start.index
         // Below a snapshot the lineage still knows the entry's hash.
         let hash =
@@ -263,6 +274,7 @@ extension ConsensusCore {
             if !$0.isInstalled {
                 $0.isInstalled = true
                 $0.replication = ReplicationProgress(match: leader.install.head, now: now)
+                $0.stored = leader.install.head
                 $0.progressAt = now
                 $0.told = 0
             }

@@ -6,6 +6,8 @@ struct Progress: Sendable {
     /// Whether it answered INSTALLED for this view.
     var isInstalled = false
     var replication: ReplicationProgress
+    /// The index up to which it has the log on disk, if it has one.
+    var stored: UInt64 = 0
     var respondedAt: Instant
     /// When it last moved: matched more, or asked for more while it catches up.
     var progressAt: Instant
@@ -48,6 +50,7 @@ struct Leading: Sendable {
     var held: [CommandKey: Held] = [:]
     /// Until when the time of what a node asked is used up; looked up, never walked.
     var paced: [PaceKey: Instant] = [:]
+    var budget: CommandBudget = CommandBudget()
     var waiters: [Waiter] = []
     var reads: [LeaderRead] = []
     var leaving: [ProcessID] = []
@@ -160,13 +163,13 @@ extension ConsensusCore {
         recentViews.filter { now - $0 < .seconds(1) }.count < 4
     }
 
-    /// Whether a strict majority of the view, me included, satisfies `holds`.
-    func hasMajority(_ holds: (Progress) -> Bool) -> Bool {
+    /// Whether a strict majority of the view's voters satisfies `holds`; `includesMe` says whether I do.
+    func hasMajority(includesMe: Bool = true, _ holds: (Progress) -> Bool) -> Bool {
         // Only the one list is taken out: a copy of all of `leading` would touch a dozen.
-        guard let members = leading?.progress.values, let size = view?.tags.count else {
-            return false
-        }
-        return (1 + members.count(where: holds)) * 2 > size
+        guard let members = leading?.progress.values, let view else { return false }
+        let own: Int = includesMe && view.isVoter(me) ? 1 : 0
+        return (own + members.count { view.isVoter($0.process) && holds($0) }) * 2
+            > view.voters.count
     }
 
     private mutating func checkQuorum() {
@@ -211,7 +214,7 @@ extension ConsensusCore {
                 toAll || fast.contains(progress.process.tag)
             else { continue }
             // The timeouts of a slow link leave room for fewer heartbeats, which spares its capacity.
-            let gap: Duration = min(slack(progress.process.tag) / 2, .milliseconds(150))
+            let gap: Duration = min(networkSlack(progress.process.tag) / 2, .milliseconds(150))
             guard progress.told < told || now - progress.lastHeartbeat >= gap else { continue }
             send(.heartbeat(beat), to: progress.process)
             leading?.progress.update(progress.process.tag) {
@@ -240,7 +243,7 @@ extension ConsensusCore {
             .heartbeatAnswer(
                 .init(
                     sequence: beat.sequence,
-                    commit: isInstalled ? commit : 0,
+                    commit: isInstalled && isActive ? storedHead : 0,
                     head: isInstalled && isActive ? log.head : 0,
                     hashPrefix: isInstalled ? log.headHash.prefix : 0,
                     hasQuorum: leaderHasQuorum,
@@ -275,7 +278,7 @@ extension ConsensusCore {
         if beat.promised > view.epoch {
             counterSeen = max(counterSeen, beat.promised.counter)
         } else if known.isInstalled, beat.head <= log.head {
-            matched(process.tag, beat.head)
+            matched(process.tag, beat.head, stored: beat.commit)
             let timeout: Duration = links[process.tag]?.timer.timeout ?? .zero
             self.leading?.progress.update(process.tag) {
                 $0.replication.recordHead(beat.head, asOf: sentAt, timeout: timeout, now: now)
@@ -292,30 +295,33 @@ extension ConsensusCore {
     // MARK: Commit
 
     /// Notes that a member holds the log up to `index`, and commits what that allows.
-    mutating func matched(_ tag: UInt64, _ index: UInt64) {
+    mutating func matched(_ tag: UInt64, _ index: UInt64, stored: UInt64) {
         leading?.progress.update(tag) {
             if $0.replication.acknowledge(index) { $0.progressAt = now }
+            $0.stored = max($0.stored, min(stored, index))
         }
         updateCommit()
     }
 
-    /// Commits up to what a strict majority of this view holds; the view entry comes first.
+    /// Commits up to what a strict majority of this view's voters holds; the view entry comes first.
     ///
     /// A primary view also needs those who installed it to outweigh every required configuration.
     mutating func updateCommit() {
         guard let members = leading?.progress.values, let view, isActive else { return }
         if !isViewCommitted {
-            guard hasMajority({ $0.isInstalled }) else { return }
+            guard hasMajority(includesMe: isViewStored, { $0.isInstalled }) else { return }
             let holders =
-                [me.tag] + (leading?.outsideInstalled ?? [])
+                (isViewStored ? [me.tag] : []) + (leading?.outsideInstalled ?? [])
                 + members.filter(\.isInstalled).map(\.process.tag)
-            if view.primary, !view.required.areOutweighed(by: holders) { return }
+            if view.primary, !view.required.areOutweighed(by: votes(of: holders)) { return }
         }
         if !isViewCommitted || commit < log.head {
-            var matches = members.map { $0.isInstalled ? $0.match : 0 }
-            matches.append(log.head)
+            var matches: [UInt64] = members.filter { view.isVoter($0.process) }.map {
+                !$0.isInstalled ? 0 : $0.process.isDurable ? $0.stored : $0.match
+            }
+            if view.isVoter(me) { matches.append(storedHead) }
             matches.sort(by: >)
-            let index = matches[view.tags.count / 2]
+            let index = matches[view.voters.count / 2]
             guard index >= view.start.index else { return }
             advanceCommit(to: index)
         }

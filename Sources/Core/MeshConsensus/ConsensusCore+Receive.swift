@@ -33,6 +33,7 @@ extension ConsensusCore {
     }
 
     private mutating func queue(_ bytes: [UInt8], to process: ProcessID, transfer: Transfer?) {
+        guard !isHalted else { return }
         statistics.sent += 1
         output.messages.append(
             OutgoingMessage(
@@ -51,9 +52,10 @@ extension ConsensusCore {
         epoch: Epoch? = nil,
         flags: UInt16 = 0
     ) -> [UInt8] {
-        message.encoded(
+        let delay: Double = (writer?.delay(now: now) ?? .zero) / MessageHeader.diskDelayUnit
+        return message.encoded(
             MessageHeader(
-                flags: flags,
+                flags: flags | UInt16(delay) << 8,
                 sender: me.tag,
                 receiver: process.tag,
                 epoch: epoch ?? view?.epoch ?? .zero,
@@ -64,7 +66,7 @@ extension ConsensusCore {
 
     mutating func receive(_ bytes: RawSpan, from process: ProcessID, now time: Instant) {
         enter(time)
-        guard role != .left else { return }
+        guard role != .left, !isHalted else { return }
         let header: MessageHeader
         let message: Message
         do {
@@ -80,6 +82,10 @@ extension ConsensusCore {
         statistics.received += 1
         if links.index(of: process.tag) == nil { touchLink(process) }
         noteHeard(process, isDirect: true)
+        if process.isDurable {
+            let delay: Duration = MessageHeader.diskDelayUnit * Int(header.flags >> 8)
+            links.update(process.tag) { $0.diskDelay = delay }
+        }
         counterSeen = max(counterSeen, header.epoch.counter)
         dispatch(message, header, process, isRelayed: false)
     }
@@ -165,7 +171,7 @@ extension ConsensusCore {
         case .heartbeatAnswer(let beat): receiveHeartbeatAnswer(beat, process)
         case .append(let append):
             receiveAppend(append, isElided: header.flags & MessageHeader.elided != 0, process)
-        case .acknowledgment(let match, _): receiveAcknowledgment(match, process)
+        case .acknowledgment(let match, let stored): receiveAcknowledgment(match, stored, process)
         case .missing(let ranges): receiveMissing(ranges, process)
         case .probe(let probe): receiveProbe(probe, process, isRelayed: isRelayed)
         case .probeRequest(let probe): receiveProbeRequest(probe, process)

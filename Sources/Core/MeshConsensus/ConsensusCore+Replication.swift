@@ -164,16 +164,16 @@ extension ConsensusCore {
         guard isAcknowledgmentDue else { return }
         isAcknowledgmentDue = false
         guard isActive, !isLeading, let leader = view?.leader else { return }
-        send(.acknowledgment(match: log.head, durable: 0), to: leader)
+        send(.acknowledgment(match: log.head, durable: me.isDurable ? storedHead : 0), to: leader)
     }
 
-    mutating func receiveAcknowledgment(_ match: UInt64, _ process: ProcessID) {
+    mutating func receiveAcknowledgment(_ match: UInt64, _ stored: UInt64, _ process: ProcessID) {
         guard leading?.progress[process.tag]?.isInstalled == true, match <= log.head else {
             return
         }
         links.update(process.tag) { $0.detector.recordResponse(now: now) }
         leading?.progress.update(process.tag) { $0.respondedAt = now }
-        matched(process.tag, match)
+        matched(process.tag, match, stored: stored)
     }
 
     mutating func receiveMissing(_ ranges: [ClosedRange<UInt64>], _ process: ProcessID) {

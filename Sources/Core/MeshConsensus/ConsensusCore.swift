@@ -56,6 +56,11 @@ struct ConsensusCore: ~Copyable, Sendable {
     /// Committed commands of a branch I gave up that the other branch has too, with my results.
     var disputed: [DisputedEntry] = []
     var pendingBranch: PendingBranch?
+    /// `nil` for a process without a disk.
+    var writer: LogWriter?
+    /// Whether a PROMISE or an INSTALLED waits for the disk.
+    var isReplyOwed: Bool = false
+    var recovery: Recovery?
 
     var links = TagMap<Link>()
     /// The slack of the slowest live link, for timers that wait for the whole view.
@@ -135,6 +140,7 @@ struct ConsensusCore: ~Copyable, Sendable {
         checkpoints = other.checkpoints
         disputed = other.disputed
         pendingBranch = other.pendingBranch
+        (writer, isReplyOwed, recovery) = (other.writer, other.isReplyOwed, other.recovery)
         links = other.links
         largestSlack = other.largestSlack
         lastChunk = other.lastChunk
@@ -190,6 +196,7 @@ struct ConsensusCore: ~Copyable, Sendable {
         signedHeads = Heads(nextAt: now)
         relaying = Relaying(since: now)
         pristine = machine
+        writer = process.isDurable ? LogWriter() : nil
         random = SeededGenerator(seed: seed).stream("consensus", process.tag)
         self.now = now
         lastAdvance = now
@@ -323,7 +330,8 @@ extension ConsensusCore {
 
     mutating func join(via process: ProcessID, now time: Instant) {
         enter(time)
-        guard mayJoin, process.tag != me.tag else { return }
+        // As a learner, a suspended leader would replace the view that it still leads.
+        guard mayJoin, leading == nil, process.tag != me.tag else { return }
         joinVia.removeAll { $0 == process }
         joinVia.insert(process, at: 0)
         if joinVia.count > 16 { joinVia.removeLast() }
@@ -394,7 +402,7 @@ extension ConsensusCore {
         now = time
     }
 
-    private mutating func notePause(_ time: Instant) {
+    mutating func notePause(_ time: Instant) {
         statistics.pauses += 1
         health = min(8, health + 2)
         healthAt = time
@@ -417,12 +425,12 @@ extension ConsensusCore {
         enter(time)
         lastAdvance = now
         hasNews = false
-        guard role != .left else { return }
+        guard role != .left, !isHalted else { return }
         tickLocal()
         tickJoin()
         tickLeading()
         tickQuorum()
-        tickFollower()
+        if recovery == nil { tickFollower() } else { tickRecovery() }
         tickAttempt()
         tickCatchUp()
         tickTalk()
@@ -442,9 +450,11 @@ extension ConsensusCore {
         if role != .left {
             replicate()
             flushAcknowledgment()
+            requestWrite()
         }
         self.output.messages.drain(into: &output.messages)
         self.output.events.drain(into: &output.events)
+        self.output.writes.drain(into: &output.writes)
         // Never in the past: only time lost after it was answered tells of a pause.
         due = deadline.map { max($0, now) }
         return due
@@ -455,13 +465,14 @@ extension ConsensusCore {
     /// Every 5 ms while a view is being formed or left, else when the first thing that waits is due.
     private var deadline: Instant? {
         guard role != .left else { return nil }
+        if isHalted { return writer?.deadline }
         if isBusy { return lastAdvance + .milliseconds(5) }
         // What comes from others is taken up in the same rhythm.
         var next = max(nextWorkDue, lastAdvance + .milliseconds(5))
         if genesis != nil {
             if let heartbeat = leading?.nextHeartbeat {
                 next = min(next, heartbeat, nextBeaconDue, nextReplicationDue)
-            } else if view != nil, role == .member || role == .suspended {
+            } else if view != nil, role == .member || role == .suspended, recovery == nil {
                 next = min(next, nextRandomProbe)
             }
             next = min(next, nextMonitorDue, nextHeadDue, relaying.nextTry)
@@ -482,6 +493,7 @@ extension ConsensusCore {
     private var nextWorkDue: Instant {
         var next = min(nextCatchUpDue, nextTalkDue, nextLearnerDue, nextQuorumDue)
         if let pendingBranch { next = min(next, pendingBranch.nextOffer) }
+        if let recovery { return min(next, recovery.nextCampaign) }
         guard let epoch = view?.epoch else { return next }
         if promised > epoch, isLeading || now < nextPatienceDue {
             next = min(next, nextPatienceDue)

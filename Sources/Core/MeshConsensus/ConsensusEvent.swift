@@ -71,7 +71,7 @@ package enum SubmitError: Error, Hashable, Sendable {
     case busy
     /// The payload has more than ``Limits/commandBytes``.
     case tooLarge(limit: Int)
-    /// `.durable` was asked for and nobody has a disk.
+    /// This process's disk fails, or `.durable` was asked for and no member has a disk.
     case noStore
     /// The signature does not verify.
     case badSignature
@@ -157,6 +157,8 @@ package struct ConsensusOutput: Sendable {
     package var messages: [OutgoingMessage] = []
     /// Events in order.
     package var events: [ConsensusEvent] = []
+    /// What a durable process must store; report each to ``Consensus/finishWrite(_:isStored:now:)``.
+    package var writes: [StorageWrite] = []
 
     /// Nothing.
     package init() {}

@@ -18,7 +18,9 @@ extension ConsensusCore {
 
     private mutating func depart(_ reason: LeaveReason) {
         guard role != .left, departure == nil else { return }
-        guard isMember, let view, view.members.count > 1 else { return end(.left(reason)) }
+        guard isMember, !isHalted, let view, view.members.count > 1 else {
+            return end(.left(reason))
+        }
         if !isLeading { attempt = nil }
         talk = nil
         failPending(.notJoined)
@@ -111,7 +113,10 @@ extension ConsensusCore {
 
     mutating func expel(_ process: ProcessID, now time: Instant) {
         enter(time)
-        guard isLeading, process != me, view?.contains(process) == true,
+        // The list of the absent is current only once this view is applied.
+        let isAbsent: Bool =
+            replica.view?.epoch == view?.epoch && replica.estranged.contains(process)
+        guard isLeading, process != me, view?.contains(process) == true || isAbsent,
             leading?.expelled.contains(process) == false
         else { return }
         leading?.expelled.append(process)

@@ -20,6 +20,8 @@ struct Link: Sendable {
     /// When a relayed message was last sent to it.
     var relaySentAt: Instant
     var timer: RoundTripTimer = RoundTripTimer()
+    /// How long the process says that its disk takes.
+    var diskDelay: Duration = .zero
     var isShaky = false
     var nextBeacon: Instant
     var upSince: Instant
@@ -44,9 +46,9 @@ struct Link: Sendable {
         servedAt = now - .seconds(10)
     }
 
-    /// The timer's slack, or zero once the process is silent for longer than the delay explains.
+    /// The slack of the timer and the disk, or zero once the process is silent for longer than the delay explains.
     func slack(now: Instant) -> Duration {
-        let slack: Duration = timer.slack
+        let slack: Duration = timer.slack + diskDelay
         return slack > .zero && now - lastHeard < .seconds(1) + slack * 2 ? slack : .zero
     }
 

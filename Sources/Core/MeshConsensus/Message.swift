@@ -21,6 +21,8 @@ struct MessageHeader: Hashable, Sendable {
     static let forwarded: UInt16 = 1
     /// An APPEND omits the payloads of the receiver's own commands.
     static let elided: UInt16 = 2
+    /// The high byte of the flags is the time that the sender's disk takes, in this unit.
+    static let diskDelayUnit: Duration = .milliseconds(16)
 }
 
 /// What one process tells another.
@@ -77,6 +79,7 @@ extension Message {
     /// A sign of life of the leader, and its answer.
     struct Heartbeat: Hashable, Sendable {
         var sequence: UInt32
+        /// In an answer, the index up to which the log is on disk.
         var commit: UInt64
         var head: UInt64
         var hashPrefix: UInt64

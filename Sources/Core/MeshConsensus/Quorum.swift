@@ -18,9 +18,8 @@ extension ConsensusCore {
 
     /// Whether a view might be formed with those who said that they would promise.
     func mayForm(askedBy asking: Attempt) -> Bool {
-        guard followsMajority, asking.force == .none else { return true }
-        let willing = [me.tag] + asking.wills
-        return knownRequired.united(promisedBy: willing).areOutweighed(by: willing)
+        guard followsMajority || prefersQuorum, asking.force == .none else { return true }
+        return mayOutweigh(with: asking.wills)
     }
 
     /// Whose promises count: all, or those who weigh enough without one that asks for what is gone.
@@ -37,11 +36,12 @@ extension ConsensusCore {
         func isEnough(_ tags: [UInt64]) -> Bool {
             let required = required(of: attempt, by: tags)
             return required.count < ConsensusLimits.requiredConfigurations
-                && required.areOutweighed(by: tags)
+                && required.areOutweighed(by: votes(of: tags))
         }
         if isEnough(tags) { return tags }
         let sound = tags.filter {
-            promises[$0]?.required.united(promisedBy: tags).areOutweighed(by: tags) ?? false
+            promises[$0]?.required.united(promisedBy: tags).areOutweighed(by: votes(of: tags))
+                ?? false
         }
         return sound.contains(me.tag) && isEnough(sound) ? sound : nil
     }
@@ -77,14 +77,15 @@ extension ConsensusCore {
         of required: [PrimaryConfiguration],
         besides members: [Member]
     ) -> [ProcessID] {
+        // Of the processes with one store, only the reachable one can be alive.
+        let known: [ProcessID] =
+            links.values.filter(\.isReachable).map(\.process) + (view?.members ?? []).map(\.process)
+            + links.values.map(\.process)
         var voters: [ProcessID] = []
-        for tag in required.flatMap(\.tags)
-        where tag != me.tag && !members.contains(where: { $0.process.tag == tag })
-            && !voters.contains(where: { $0.tag == tag })
-        {
-            guard let process = view?.member(tag: tag)?.process ?? links[tag]?.process else {
-                continue
-            }
+        for voter in required.flatMap(\.tags) where voter != me.voter {
+            guard let process = known.first(where: { $0.voter == voter }),
+                !voters.contains(process), !members.contains(where: { $0.process == process })
+            else { continue }
             voters.append(process)
         }
         return voters
@@ -116,8 +117,7 @@ extension ConsensusCore {
 
     /// Whether those whom I hear might form a view.
     var hearsQuorum: Bool {
-        let heard = heard
-        return knownRequired.united(promisedBy: heard).areOutweighed(by: heard)
+        mayOutweigh(with: heard)
     }
 
     // MARK: Suspension
@@ -126,8 +126,8 @@ extension ConsensusCore {
     var suspension: SubmitError {
         // Alone with the keys of a room, nobody knows how many it takes; one is not enough.
         guard let view else { return .suspended(have: 1, need: 2) }
-        let heard = heard
-        let lacking = knownRequired.first { !$0.isOutweighed(by: heard) }?.tags ?? view.tags
+        let heard: [UInt64] = votes(of: heard)
+        let lacking = knownRequired.first { !$0.isOutweighed(by: heard) }?.tags ?? view.voters
         return .suspended(
             have: lacking.count(where: heard.contains),
             need: lacking.count / 2 + 1
@@ -195,7 +195,9 @@ extension ConsensusCore {
     // MARK: The way back
 
     /// Whether JOIN is the way into a view.
-    var mayJoin: Bool { role == .joining || role == .suspended }
+    var mayJoin: Bool {
+        role == .joining || role == .suspended && (followsMajority || recovery?.hasDiverged != true)
+    }
 
     /// Follows a later view of the one line that goes on without me, and asks to be taken in again.
     ///

@@ -3,7 +3,7 @@ package import MeshWire
 // A view, little-endian: epoch 16 · start epoch and index 24 · startHash 32 · flags u8 (1 primary,
 // 2 forced) · members: count, then process 48, ability u8, joined 24 each · departed: count,
 // processes · parents: count, epochs · required: count, then epoch 16, flags u8 (1 committed,
-// 2 forced), tags each.
+// 2 forced, 4 durable), tags each.
 // A process: NodeID 32 · incarnation u64 · tag u64.
 
 extension ByteWriter {
@@ -24,7 +24,8 @@ extension ByteWriter {
     /// Appends a configuration.
     package mutating func write(_ configuration: PrimaryConfiguration) {
         write(configuration.epoch)
-        write(UInt8((configuration.isCommitted ? 1 : 0) | (configuration.isForced ? 2 : 0)))
+        let flags: UInt8 = (configuration.isCommitted ? 1 : 0) | (configuration.isForced ? 2 : 0)
+        write(flags | (configuration.isDurable ? 4 : 0))
         writeCount(configuration.tags.count)
         for tag in configuration.tags { write(tag) }
     }
@@ -127,7 +128,7 @@ extension ByteReader {
             let epoch = try readEpoch()
             let start = offset
             let flags: UInt8 = try read()
-            guard flags & ~3 == 0 else { throw .reserved(at: start) }
+            guard flags & ~7 == 0 else { throw .reserved(at: start) }
             configurations.append(
                 PrimaryConfiguration(
                     epoch: epoch,
@@ -136,6 +137,7 @@ extension ByteReader {
                     isForced: flags & 2 != 0
                 )
             )
+            configurations[configurations.count - 1].isDurable = flags & 4 != 0
         }
         return configurations
     }

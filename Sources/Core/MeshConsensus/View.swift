@@ -29,12 +29,14 @@ package struct Member: Hashable, Sendable {
 package struct PrimaryConfiguration: Hashable, Sendable {
     /// The view it was the membership of.
     package var epoch: Epoch
-    /// The members' tags in rank order.
+    /// The view's ``View/voters``.
     package var tags: [UInt64]
     /// Whether the view is known to have committed.
     package var isCommitted: Bool
     /// Whether the view was primary by a person's word; what outweighs it rests on that word too.
     package var isForced: Bool
+    /// Whether the voters have disks; a view without any cannot succeed it as the primary.
+    package var isDurable: Bool = false
 
     /// The membership `tags`, in rank order, of the view `epoch`.
     package init(epoch: Epoch, tags: [UInt64], isCommitted: Bool, isForced: Bool = false) {
@@ -81,6 +83,8 @@ package struct View: Hashable, Sendable {
     private final class Lists: Hashable, Sendable {
         let members: [Member]
         let tags: [UInt64]
+        let voters: [UInt64]
+        let isDurable: Bool
         let departed: [ProcessID]
         let parents: [Epoch]
         let required: [PrimaryConfiguration]
@@ -93,6 +97,8 @@ package struct View: Hashable, Sendable {
         ) {
             self.members = members
             tags = members.map(\.process.tag)
+            let durable: [UInt64] = members.filter(\.process.isDurable).map(\.process.voter)
+            (voters, isDurable) = durable.isEmpty ? (tags, false) : (durable, true)
             self.departed = departed
             self.parents = parents
             self.required = required
@@ -122,6 +128,13 @@ package struct View: Hashable, Sendable {
     package var required: [PrimaryConfiguration] { lists.required }
     /// The members' tags in rank order.
     package var tags: [UInt64] { lists.tags }
+    /// Whether any member has a disk.
+    package var isDurable: Bool { lists.isDurable }
+    /// Who counts in quorums, in rank order: the members with disks, or all if there are none.
+    package var voters: [UInt64] { lists.voters }
+
+    /// Whether a member counts in quorums.
+    package func isVoter(_ process: ProcessID) -> Bool { process.isDurable || !isDurable }
 
     /// A view.
     package init(

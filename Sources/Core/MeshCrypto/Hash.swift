@@ -21,6 +21,7 @@ package enum Label: String, CaseIterable, Sendable {
     case commit = "huddle/1 commit"
     case process = "huddle/1 process"
     case entry = "huddle/1 entry"
+    case roster = "huddle/1 roster id"
     case snapshot = "huddle/1 snapshot"
     case participant = "huddle/1 participant"
     case item = "huddle/1 item"

@@ -27,6 +27,9 @@ package final class Identity: Sendable {
         sign(Signature.message(label, room: room, fields).raw)
     }
 
+    /// Keeps the key out of swap, and returns whether the system agreed.
+    package func lockMemory() -> Bool { key.lockMemory() }
+
     func sign(_ message: RawSpan) -> Signature {
         Signature(Sodium.sign(message, with: key)) ?? .zero
     }

@@ -18,7 +18,7 @@ package struct SealingKey: ~Copyable, Sendable {
         self.cipher = cipher
     }
 
-    /// A key that begins at `counter`: for tests of the limits.
+    /// Leaves the counters below `counter` unused.
     package mutating func skip(to counter: UInt64) {
         precondition(counter >= self.counter, "a counter never falls")
         self.counter = counter

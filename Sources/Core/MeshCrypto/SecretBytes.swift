@@ -61,6 +61,14 @@ package struct SecretBytes: ~Copyable, @unchecked Sendable {
         }
     }
 
+    /// Keeps the memory out of swap, and returns whether the system agreed.
+    ///
+    /// The page stays locked afterward, because other secrets may share it.
+    borrowing func lockMemory() -> Bool {
+        guard let start = unsafe memory.baseAddress else { return true }
+        return unsafe sodium_mlock(start, memory.count) == 0
+    }
+
     /// A second secret with the same bytes: for work that may fail and must leave this one as it is.
     package borrowing func duplicate() -> SecretBytes { SecretBytes(bytes) }
 
@@ -127,6 +135,9 @@ package final class Secret: Sendable {
             return unsafe _overrideLifetime(span, borrowing: self)
         }
     }
+
+    /// Keeps the secret out of swap, and returns whether the system agreed.
+    package func lockMemory() -> Bool { storage.lockMemory() }
 
     /// Whether the bytes equal `other`'s, in constant time for equal lengths.
     package func equals(_ other: Secret) -> Bool { storage.equals(other.bytes) }

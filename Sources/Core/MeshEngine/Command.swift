@@ -15,9 +15,14 @@ package enum Command: Sendable {
     /// Members that are near are found and joined; with none in reach the node starts alone, and the
     /// rooms of all who did meet as one when they find each other. In a room that follows the
     /// majority it takes no writes until enough of the others are in reach, or ``adoptPrimary``.
-    case resumeRoom(RequestID, RoomRecord)
+    /// A durable node goes on from `state`, with the vote of the process that stored it.
+    case resumeRoom(RequestID, RoomRecord, state: RecoveredState? = nil)
+    /// The outcome of ``Event/store(_:)``.
+    case stored(UInt64, isStored: Bool)
+    /// Take a key and its programs out of the room for good. Answered by `removed`.
+    case remove(RequestID, NodeID)
     /// Open an invitation for `uses` guests. Answered by `inviteOpened` or `inviteRefused`.
-    case openInvite(RequestID, uses: Int = 1, lifetime: Duration? = nil)
+    case openInvite(RequestID, uses: Int = 1, lifetime: Duration? = nil, isForProgram: Bool = false)
     /// Close the invitation in `slot`, or else all.
     case closeInvites(slot: UInt8? = nil)
     /// Look for members of the room at these addresses.
@@ -26,8 +31,9 @@ package enum Command: Sendable {
     case probe([SocketAddress])
     /// Become a member of somebody's room. Answered by `joined` or `joinFailed`.
     ///
-    /// `at` are further addresses to try.
-    case join(RequestID, JoinTarget, at: [SocketAddress] = [])
+    /// `at` are further addresses to try. If the room is one of `stored`, the answer is `invitedBack`, so
+    /// that its state is not replaced.
+    case join(RequestID, JoinTarget, at: [SocketAddress] = [], stored: [RoomID] = [])
     /// Leave the room gracefully: hand over, say so, forget the keys. Answered by `left`.
     case leaveRoom(RequestID)
     /// A person says that the component in reach is the room's primary one from now on.
@@ -66,6 +72,8 @@ package struct RoomRecord: Sendable {
     package var addresses: [SocketAddress]
     /// The rule that the room follows; `nil` until the room has told.
     package var policy: PartitionPolicy?
+    /// `nil` in a record of format version 1.
+    package var roster: Roster?
 
     package init(
         secret: RoomSecret,

@@ -46,18 +46,20 @@ struct Directory {
         (newest, deadline) = (peer, earliest(deadline, now + Self.delay))
     }
 
-    mutating func advance(links: [Link], endpoint: inout Endpoint, now: Instant) {
-        guard let due = deadline, due <= now else { return }
+    /// Sends the next query if it is due, and returns its recipient.
+    mutating func advance(links: [Link], endpoint: inout Endpoint, now: Instant) -> NodeID? {
+        guard let due = deadline, due <= now else { return nil }
         deadline = links.isEmpty ? nil : now + Self.interval
         let live: [Link] = links.filter {
             endpoint.lastHeard(of: $0.process.nodeID).map { now - $0 < .seconds(4) } == true
         }
-        guard !live.isEmpty else { return }
+        guard !live.isEmpty else { return nil }
         turn = (turn + 1) % live.count
         var writer: ByteWriter = ByteWriter(capacity: 2 + 8 * links.count)
         writer.writeCount(links.count)
         for link in links { writer.write(link.process.nodeID.words.0) }
         let peer: NodeID = newest.take() ?? live[turn].process.nodeID
         endpoint.sendControl(machine: Self.queryMachine, writer.bytes, to: peer)
+        return peer
     }
 }

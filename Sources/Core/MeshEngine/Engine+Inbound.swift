@@ -66,12 +66,15 @@ extension Engine {
                 disconnected(peer, incarnation: incarnation, reason: reason, now: now)
             case .migrated(let peer, let path):
                 contacts.answered(path.remote, nodeID: peer, now: now)
-                upkeep.linksChanged(now: now)
+                upkeep.linksChanged(peers: links.count, now: now)
                 events.append(.peer(peer, .migrated(path)))
             case .granted(let secret, let peer):
                 admitted(with: secret, by: peer, now: now)
             case .inviteUsed(let slot, let peer):
+                admit(peer, slot: slot, now: now)
                 events.append(.inviteUsed(by: peer, slot: slot))
+            case .wrongGuess(let slot, let source):
+                events.append(.audit(.wrongGuess(slot: slot, from: source)))
             case .inviteBurned(let slot, let reason):
                 events.append(.inviteBurned(slot: slot, reason))
             case .dialFailed(let dial, let failure):
@@ -89,6 +92,9 @@ extension Engine {
         case .control(let machine, let bytes):
             receive(bytes, machine: machine, from: peer, now: now)
         case .received(let message) where message.channel == ConsensusLane.channel:
+            guard message.bytes.first ?? 0 < RosterExchange.updateType else {
+                return receiveRoster(message.bytes, from: peer, now: now)
+            }
             receive(message.bytes, machine: Self.consensusMachine, from: peer, now: now)
         case .outcome(let token, let outcome) where token.channel == ConsensusLane.channel:
             guard let index = links.firstIndex(where: { $0.process.nodeID == peer }) else { return }
@@ -135,6 +141,15 @@ extension Engine {
             contacts.note(unknown, from: peer, at: source, now: now)
         case Directory.queryMachine:
             try? Directory.reply(to: bytes.raw, from: peer, endpoint: &endpoint, now: now)
+        case RosterExchange.digestMachine:
+            guard let roster else { return }
+            rosterExchange.receive(
+                digest: bytes,
+                from: peer,
+                roster: roster,
+                endpoint: &endpoint,
+                now: now
+            )
         case ClockMessage.machine:
             receiveClock(bytes, from: link.process, now: now)
         default:
@@ -167,12 +182,16 @@ extension Engine {
         case .left(let reason):
             let isReplaced: Bool = replacedAt.map { now - $0 < Limits.grace } ?? false
             leftRoom(
-                reason != .kicked ? .leaving : isReplaced ? .duplicateIdentity : .removed,
+                isDismissed
+                    ? .evicted
+                    : reason != .kicked ? .leaving : isReplaced ? .duplicateIdentity : .removed,
                 now: now
             )
         case .refused(let refusal):
             refused(refusal, now: now)
-        case .applied, .stateReplaced, .estranged, .linkShaky:
+        case .estranged:
+            expelRevoked(now: now)
+        case .applied, .stateReplaced, .linkShaky:
             break  // the room is observed once the batch is through; beacons follow the view
         }
     }

@@ -14,14 +14,20 @@ extension Engine {
         switch command {
         case .createRoom(let request, let name, let policy):
             createRoom(name, policy, request: request, now: now)
-        case .resumeRoom(let request, let record):
-            resume(record, request: request, now: now)
-        case .join(let request, let target, let addresses):
-            join(target, at: addresses, request: request, now: now)
+        case .resumeRoom(let request, let record, let state):
+            resume(record, from: state, request: request, now: now)
+        case .stored(let id, let isStored):
+            finishWrite(id, isStored: isStored, now: now)
+        case .remove(let request, let node):
+            remove(node, request: request, now: now)
+        case .join(let request, let target, let addresses, let stored):
+            join(target, at: addresses, stored: stored, request: request, now: now)
         case .leaveRoom(let request):
             leave(request: request, now: now)
-        case .openInvite(let request, let uses, let lifetime):
-            openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
+        case .openInvite(let request, let uses, let lifetime, let isForProgram):
+            guard let slot = openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
+            else { return }
+            if isForProgram { programSlots.insert(slot) } else { programSlots.remove(slot) }
         case .closeInvites(let slot):
             endpoint.closeInvites(slot: slot, now: now)
         case .dial(let addresses):
@@ -67,7 +73,7 @@ extension Engine {
         uses: Int,
         lifetime: Duration?,
         now: Instant
-    ) {
+    ) -> UInt8? {
         do {
             let invite: OpenInvite = try endpoint.openInvite(
                 uses: uses,
@@ -76,8 +82,10 @@ extension Engine {
             )
             events.append(.inviteOpened(request, invite))
             discovery.hurry(now: now)
+            return invite.code.slot
         } catch {
             events.append(.inviteRefused(request, error))
+            return nil
         }
     }
 
@@ -113,7 +121,7 @@ extension Engine {
         guard let record = membership.record, consensus != nil else { return .notJoined }
         var signed = MeshConsensus.Command(
             type: command.type.rawValue,
-            level: level,
+            level: needsDisk(command, in: session) ? .durable : level,
             requiresPrimary: command.demandsPrimary,
             origin: Origin(process),
             sequence: operations.nextSequence,
@@ -135,7 +143,9 @@ extension Engine {
 
     /// Sends a message of consensus, unless its recipient is gone or has been replaced.
     mutating func submit(_ message: OutgoingMessage, now: Instant) {
-        guard let index = links.firstIndex(where: { $0.process == message.to }) else { return }
+        guard let index = links.firstIndex(where: { $0.process == message.to }), let roster,
+            rosterExchange.isCurrent(message.to.nodeID, with: roster)
+        else { return }
         links[index].lane.send(message, endpoint: &endpoint, now: now)
     }
 }

@@ -9,6 +9,7 @@ extension Engine {
     mutating func showProfile(for request: RequestID?, now: Instant) {
         guard let room = membership.record?.secret.room else { return }
         var profile = configuration.profile
+        profile.owner = roster?.owners[process.nodeID]
         profile.person = configuration.person.map { person in
             MemberProfile.Person(
                 key: person.nodeID,

@@ -22,23 +22,42 @@ extension Engine {
         )
         enter(record, now: now)
         membership = .entering(request, record, deadline: now + configuration.admissionTimeout)
+        let founder: NodeID? = configuration.createsOpenRooms ? nil : process.nodeID
+        start(with: Roster(secret: record.secret, founder: founder), now: now)
         consensus?.create(now: now)
         events.append(.roomPhase(.connecting))
     }
 
-    mutating func resume(_ record: RoomRecord, request: RequestID, now: Instant) {
-        guard isFree(request) else { return }
+    mutating func resume(
+        _ record: RoomRecord,
+        from state: RecoveredState?,
+        request: RequestID,
+        now: Instant
+    ) {
+        guard isFree(request, as: state?.kind) else { return }
         enter(record, now: now)
         for address in record.addresses {
             contacts.note(address, nodeID: nil, isMember: true, now: now)
         }
         membership = .resuming(request, record, until: now + configuration.resumeWindow)
         events.append(.roomPhase(.connecting))
+        if let state {
+            consensus?.recover(state, within: configuration.resumeWindow * 4 / 5, now: now)
+        }
+        start(with: record.roster ?? Roster(secret: record.secret, founder: nil), now: now)
+    }
+
+    /// Takes the first roster; a founder, or any node in an open room, certifies itself.
+    private mutating func start(with first: Roster, now: Instant) {
+        var first: Roster = first
+        first.admit(process.nodeID, as: process.kind == .temporary ? .guest : .member, by: identity)
+        setRoster(first, now: now)
     }
 
     mutating func join(
         _ target: JoinTarget,
         at addresses: [SocketAddress],
+        stored: [RoomID],
         request: RequestID,
         now: Instant
     ) {
@@ -47,7 +66,8 @@ extension Engine {
             JoinAttempt(
                 request: request,
                 target: target,
-                deadline: now + configuration.joinTimeout
+                deadline: now + configuration.joinTimeout,
+                stored: stored
             )
         )
         events.append(.roomPhase(.connecting))
@@ -63,13 +83,17 @@ extension Engine {
     }
 
     /// Whether there is no room yet; then a life begins in which one may be entered.
-    private mutating func isFree(_ request: RequestID) -> Bool {
+    private mutating func isFree(_ request: RequestID, as kind: ProcessKind? = nil) -> Bool {
         guard case .none = membership else {
             events.append(.joinFailed(request, .busy))
             return false
         }
-        if wasInRoom {
-            endpoint.beginLife(incarnation: secrets.word())
+        if wasInRoom || kind != nil {
+            let random: UInt64 = secrets.word()
+            endpoint.beginLife(
+                incarnation: kind?.incarnation(random: random)
+                    ?? configuration.incarnation(random: random)
+            )
             operations = Operations()
             wasInRoom = false
         }
@@ -140,6 +164,10 @@ extension Engine {
     }
 
     mutating func dialFailed(_ dial: DialID, _ failure: JoinFailure, now: Instant) {
+        // A peer may know of this node's removal, but not yet of its later admission.
+        if failure == .refused(.evicted), roster?.wasReadmitted(process.nodeID) == false {
+            return leftRoom(.evicted, now: now)
+        }
         guard case .searching(var attempt) = membership, attempt.dials.contains(dial) else {
             return
         }
@@ -193,15 +221,18 @@ extension Engine {
             if consensus?.role == .joining { foundAgain(record, now: now) }
             if consensus?.role == .suspended {
                 // A majority must say first what the room had decided; the node waits in it for them.
-                membership = .member(record)
-                events.append(.roomPhase(.joined))
-                events.append(.joined(request))
-                return
+                return waitAsMember(record, request: request)
             }
             membership = .entering(request, record, deadline: now + configuration.admissionTimeout)
         case .none, .searching, .entering, .resuming, .member, .leaving:
             break
         }
+    }
+
+    /// Ends the wait of a node that is in the room, but lacks a quorum or a working disk.
+    mutating func waitAsMember(_ record: RoomRecord, request: RequestID) {
+        membership = .member(record)
+        events += [.roomPhase(.joined), .joined(request)]
     }
 
     private mutating func foundAgain(_ record: RoomRecord, now: Instant) {
@@ -227,14 +258,27 @@ extension Engine {
             record,
             deadline: now + configuration.admissionTimeout
         )
-        consensus?.join(via: link.process, now: now)
+        isReturning = attempt.stored.contains(secret.room)
+        if let early = attempt.earlyRoster {
+            receiveRoster(early, from: link.process.nodeID, now: now)
+        }
+    }
+
+    /// A guest has its roster, and asks to be taken into the view.
+    mutating func joinView(via inviter: ProcessID, now: Instant) {
+        guard isReturning, case .entering(let request, let record, _) = membership else {
+            consensus?.join(via: inviter, now: now)
+            return
+        }
+        let granted: RoomRecord = completed(record)
+        forgetRoom(now: now)
+        events += [.roomPhase(.none), .invitedBack(request, granted)]
     }
 
     private mutating func enter(_ record: RoomRecord, now: Instant) {
-        replacedAt = nil
+        (replacedAt, isDismissed) = (nil, false)
         endpoint.setRoom(record.secret, now: now)
-        endpoint.setRoster([], anyoneWithSecret: true, now: now)
-        discovery.setRoom(record.secret, now: now)
+        endpoint.setRoster([], isOpen: false, now: now)
         consensus = makeConsensus(record, now: now)
         for link in links { consensus?.reachable(link.process, now: now) }
     }
@@ -258,7 +302,8 @@ extension Engine {
         return Consensus(
             configuration: consensusConfiguration,
             process: process,
-            ability: configuration.ability,
+            // A node with a disk outranks the others, whose views could not outlast them.
+            ability: process.isDurable ? max(192, configuration.ability) : configuration.ability,
             machine: .empty,
             digest: { Hash.digest(.entry, $0) },
             verify: { command in
@@ -285,6 +330,12 @@ extension Engine {
     }
 
     mutating func connected(_ connection: PeerConnection, now: Instant) {
+        // An invitation admits nobody if the roster is full, or if a removal came in between.
+        if let roster, !roster.isOpen, !roster.members.contains(connection.peer),
+            link(connection.peer) == nil
+        {
+            return endpoint.close(connection.peer, reason: .roomFull, now: now)
+        }
         let peer = ProcessID(
             nodeID: connection.peer,
             incarnation: connection.incarnation,
@@ -298,8 +349,15 @@ extension Engine {
         contacts.answered(connection.address, nodeID: connection.peer, now: now)
         directory.connected(connection.peer, now: now)
         consensus?.reachable(peer, now: now)
-        if case .resuming = membership { consensus?.join(via: peer, now: now) }
-        upkeep.linksChanged(now: now)
+        if connection.mode != .member || roster?.removalDigest != .zero {
+            sendRoster(to: [connection.peer], now: now)
+        }
+        if case .resuming = membership {
+            consensus?.join(via: peer, now: now)
+        } else if isRecovering {
+            consensus?.join(via: peer, now: now)
+        }
+        upkeep.linksChanged(peers: links.count, now: now)
         events.append(.peer(connection.peer, .connected(connection.address)))
     }
 
@@ -311,6 +369,7 @@ extension Engine {
     ) {
         guard let link = link(peer), link.process.incarnation == incarnation else { return }
         links.removeAll { $0.process == link.process }
+        rosterExchange.forget(peer)
         consensus?.unreachable(link.process, now: now)
         messaging.disconnected(
             peer,
@@ -323,8 +382,10 @@ extension Engine {
             replacedAt = now
             events.append(.peer(peer, .replacedLocalNode))
         }
-        upkeep.linksChanged(now: now)
+        upkeep.linksChanged(peers: links.count, now: now)
         events.append(.peer(peer, .disconnected))
+        if reason == .closed(.evicted), roster != nil { return leftRoom(.evicted, now: now) }
+        advanceDismissal(now: now)
     }
 
     /// The view, its leader or this node's role changed.
@@ -333,6 +394,7 @@ extension Engine {
         discovery.setView(view.epoch)
         if let summary = summary { events.append(.view(summary)) }
         reviewPlayback(now: now)
+        expelRevoked(now: now)
         guard consensus?.isUsable == true,
             consensus?.role == .member || consensus?.role == .leader
         else { return }
@@ -342,9 +404,9 @@ extension Engine {
             membership = .member(record)
             events.append(.roomPhase(.joined))
             events.append(.joined(request))
-            events.append(.roomRecord(record))
+            events.append(.roomRecord(completed(record)))
             showProfile(for: nil, now: now)
-            upkeep.linksChanged(now: now)
+            upkeep.linksChanged(peers: links.count, now: now)
             discovery.hurry(now: now)
         case .member:
             // It waited for a majority, as no member of any view yet.
@@ -372,7 +434,7 @@ extension Engine {
         return ViewSummary(
             epoch: view.epoch,
             members: view.members.map(\.process),
-            leader: view.leader,
+            leader: isRecovering ? nil : view.leader,
             isPrimary: inspectConsensus { $0.isPrimary } ?? false,
             isUsable: inspectConsensus { $0.isUsable && $0.role != .suspended } ?? false,
             suspension: suspension
@@ -409,7 +471,13 @@ extension Engine {
     mutating func leftRoom(_ exit: RoomExit, now: Instant) {
         let request: RequestID? =
             if case .leaving(let request, _) = membership { request } else { nil }
+        switch membership {
+        case .entering(let joining, _, _), .resuming(let joining, _, _):
+            events.append(.joinFailed(joining, exit == .evicted ? .evicted : .notAdmitted))
+        default: break
+        }
         forgetRoom(now: now)
+        if exit == .evicted { events.append(.audit(.evicted)) }
         events.append(.roomPhase(.left(exit)))
         if let request { events.append(.left(request)) }
     }
@@ -426,12 +494,14 @@ extension Engine {
     }
 
     private mutating func forgetRoom(now: Instant) {
+        if let due = dismissal.take() { events.append(.removed(due.request, isDone: false)) }
+        roster = nil
         for (request, isRead) in operations.abandon() {
-            events.append(
-                isRead
-                    ? .readReady(request, .failure(.notJoined))
-                    : .completed(request, .failure(.notJoined))
-            )
+            if isRead {
+                events.append(.readReady(request, .failure(.notJoined)))
+            } else {
+                complete(request, .failure(.notJoined), now: now)
+            }
         }
         endpoint.closeInvites(now: now)
         endpoint.closeAll(reason: .leaving, now: now)

@@ -38,8 +38,8 @@ struct Upkeep: Sendable {
         return wantedNodes
     }
 
-    mutating func linksChanged(now: Instant) {
-        recordDue = earliest(recordDue, now + Self.recordSpacing)
+    mutating func linksChanged(peers: Int, now: Instant) {
+        recordDue = earliest(recordDue, now + Self.recordSpacing * (1 + peers / 4))
     }
 
     mutating func recorded() { recordDue = nil }
@@ -57,7 +57,7 @@ struct Upkeep: Sendable {
         case .participantBack(let session, let participant),
             .participantLeft(let session, let participant, _):
             absences.removeAll { $0.session == session && $0.participant == participant.id }
-        case .sessionStarted(let session):
+        case .sessionStarted(let session) where session.lifetime != .stored:
             start(session.id, nil, until: now + unjoined)
         case .participantReturned(let session, let participant) where !participant.isPresent:
             start(session, participant.id, until: now + grace)
@@ -91,15 +91,18 @@ struct Upkeep: Sendable {
 }
 
 extension Engine {
-    /// Has it stored where the others are, for the way back.
+    /// Has the roster stored, and where the others are, for the way back.
     mutating func recordAddresses() {
+        if case .resuming(_, let record, _) = membership, roster?.digest != record.roster?.digest {
+            events.append(.roomRecord(completed(record)))
+        }
         guard case .member(var record) = membership else { return }
         // Who is gone may come back: its address is worth keeping behind those of today.
         let present = links.compactMap { endpoint.addresses(of: $0.process.nodeID).first }
         let former = record.addresses.filter { !present.contains($0) }
         record.addresses = Array((present + former).prefix(Limits.members))
         membership = .member(record)
-        events.append(.roomRecord(record))
+        events.append(.roomRecord(completed(record)))
     }
 
     mutating func advanceUpkeep(to now: Instant) {

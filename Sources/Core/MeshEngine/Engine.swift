@@ -34,6 +34,18 @@ package struct Engine: ~Copyable {
     var endpoint: Endpoint
     var consensus: Consensus<RoomState>?
     var membership = Membership.none
+    /// The keys that belong to the room; `nil` outside one, and until a guest has received it.
+    package internal(set) var roster: Roster?
+    var rosterExchange: RosterExchange = RosterExchange()
+    /// The slots of the invitations that admit this node's programs.
+    var programSlots: Set<UInt8> = []
+    var dismissal: Dismissal?
+    /// Whether a member has asked this node to leave for good.
+    var isDismissed: Bool = false
+    /// Whether this node was invited to a room that it has stored.
+    var isReturning: Bool = false
+    /// Whether all long-term secrets so far could be locked in memory.
+    var isLocked: Bool
     var discovery: Discovery
     var mismatches = VersionMismatches()
     var replacedAt: Instant?
@@ -66,12 +78,13 @@ package struct Engine: ~Copyable {
         var secrets = secrets
         self.configuration = configuration
         self.identity = identity
+        isLocked = configuration.locksSecrets
         self.generator = generator.stream("engine")
         var endpointStream = generator.stream("endpoint")
         endpoint = Endpoint(
             configuration: configuration.endpoint,
             identity: identity,
-            incarnation: configuration.incarnation,
+            incarnation: configuration.incarnation(random: configuration.incarnation),
             secrets: secrets.fork(),
             hardwareAES: configuration.hardwareAES,
             seed: endpointStream.next(),
@@ -88,6 +101,8 @@ package struct Engine: ~Copyable {
         attachments = Attachments(seed: configuration.seed)
         playback = PlaybackDuties(generator: generator.stream("clock"))
         self.secrets = secrets.fork()
+        // A failure is reported with the first room's secrets.
+        if isLocked { _ = identity.lockMemory() }
     }
 
     /// Step 3: takes one input.
@@ -128,7 +143,7 @@ package struct Engine: ~Copyable {
         if let due = contacts.deadline, membership.record != nil {
             deadline = earliest(deadline, due)
         }
-        deadline = earliest(deadline, membership.deadline)
+        deadline = earliest(deadline, earliest(membership.deadline, dismissal?.deadline))
         deadline = earliest(deadline, earliest(upkeep.deadline, prober.deadline))
         return earliest(deadline, earliest(playback.deadline, directory.deadline))
     }
@@ -140,10 +155,14 @@ package struct Engine: ~Copyable {
             consensus?.advance(to: now)
         }
         advanceMembership(to: now)
+        advanceDismissal(now: now)
         advanceUpkeep(to: now)
         advancePlayback(to: now)
         dialContacts(now: now)
-        directory.advance(links: links, endpoint: &endpoint, now: now)
+        if let peer = directory.advance(links: links, endpoint: &endpoint, now: now) {
+            let digest: Digest = roster?.digest ?? .zero
+            endpoint.sendControl(machine: RosterExchange.digestMachine, digest.bytes, to: peer)
+        }
         if prober.advance(links: links, endpoint: &endpoint, now: now) {
             messaging.roundTrip = links.reduce(.zero) {
                 max($0, endpoint.roundTripTimeout(to: $1.process.nodeID) ?? .zero)
@@ -176,7 +195,9 @@ package struct Engine: ~Copyable {
         for _ in 0..<16 {
             receiveEndpointEvents(now: now)
             deadline = consensus?.poll(into: &consensusOutput)
-            let hasOutput = !consensusOutput.messages.isEmpty || !consensusOutput.events.isEmpty
+            let hasOutput =
+                !consensusOutput.messages.isEmpty || !consensusOutput.events.isEmpty
+                || !consensusOutput.writes.isEmpty
             if hasOutput { takeConsensusOutput(now: now) }
             let hasCommands: Bool = pollSessions(now: now)
             guard endpoint.hasEvents || hasOutput || hasCommands else { break }
@@ -204,6 +225,7 @@ package struct Engine: ~Copyable {
         let output = consensusOutput
         consensusOutput = ConsensusOutput()
         for message in output.messages { submit(message, now: now) }
+        for write in output.writes { store(write) }
         for event in output.events { receive(event, now: now) }
         if !output.events.isEmpty { observeRoom(now: now) }
     }

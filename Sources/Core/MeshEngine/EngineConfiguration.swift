@@ -2,7 +2,7 @@ package import MeshConsensus
 package import MeshCrypto
 package import MeshSession
 package import MeshTransport
-import MeshWire
+package import MeshWire
 
 /// What an engine is told at its start.
 package struct EngineConfiguration: Sendable {
@@ -22,6 +22,13 @@ package struct EngineConfiguration: Sendable {
     package var unixOrigin: Int64 = 0
     /// How fit this machine is to lead, 0 to 255: mains, wired, memory.
     package var ability: UInt8 = 128
+    /// What the process keeps when it ends; the number of a durable one's store is ignored.
+    package var kind: ProcessKind = .ephemeral
+    /// Whether the secret of a room created here admits any key; for tests and experiments.
+    package var createsOpenRooms: Bool = false
+    /// Whether the identity and the room's secrets are kept out of swap.
+    package var locksSecrets: Bool = false
+
     /// The transport's limits and times.
     package var endpoint = EndpointConfiguration()
     /// Adapts the consensus of a room, whose identifier stands in it already.
@@ -39,6 +46,12 @@ package struct EngineConfiguration: Sendable {
     package var grace: Duration = Limits.grace
     /// How long a session lives that nobody joins (`40-groupactivities.md` §4).
     package var unjoinedLifetime: Duration = .seconds(60)
+
+    /// Returns an incarnation of the configured kind; a durable one names a new store.
+    func incarnation(random: UInt64) -> UInt64 {
+        guard case .durable = kind else { return kind.incarnation(random: random) }
+        return ProcessKind.newStore(random: random).incarnation(random: random)
+    }
 
     package init(
         displayName: String = "",

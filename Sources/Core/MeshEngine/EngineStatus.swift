@@ -99,6 +99,8 @@ extension Engine {
         return ofTransport + (ofConsensus ?? [])
     }
 
+    package func isConnected(to node: NodeID) -> Bool { link(node) != nil }
+
     /// Returns the connected node that a received datagram claims to come from.
     package func sender(of datagram: RawSpan) -> NodeID? { endpoint.sender(of: datagram) }
 

@@ -11,6 +11,10 @@ package enum Event: Sendable {
     case roomPhase(RoomPhase)
     /// What to store to come back later; secret.
     case roomRecord(RoomRecord)
+    /// Write this after the last ``roomRecord(_:)``, and report the outcome with `stored`.
+    case store(StorageWrite)
+    /// Something that belongs in the security log.
+    case audit(AuditEvent)
     /// A view was installed, became usable, or its leader changed.
     case view(ViewSummary)
     /// The room's replicated state changed.
@@ -32,8 +36,12 @@ package enum Event: Sendable {
     case joined(RequestID)
     /// The room was not joined.
     case joinFailed(RequestID, AdmissionFailure)
+    /// The invitation is for a stored room, which must be resumed with what the inviter sent.
+    case invitedBack(RequestID, RoomRecord)
     /// The room was left and its keys are forgotten.
     case left(RequestID)
+    /// A member was removed, or could not be.
+    case removed(RequestID, isDone: Bool)
 
     /// A command took effect, or why not.
     case completed(RequestID, Result<Committed, SubmitFailure>)
@@ -55,6 +63,16 @@ package enum Event: Sendable {
     case merged(MergeReport)
 }
 
+/// What a node's operator should be able to look up.
+package enum AuditEvent: Hashable, Sendable {
+    case wrongGuess(slot: UInt8, from: SocketAddress)
+    case removed(NodeID, by: NodeID)
+    /// This node learned that it was removed.
+    case evicted
+    /// The system refused to keep a long-term secret out of swap; emitted once.
+    case secretsNotLocked
+}
+
 /// A node's relation to its room.
 package enum RoomPhase: Hashable, Sendable {
     /// In no room.
@@ -73,6 +91,8 @@ package enum RoomExit: Hashable, Sendable {
     case leaving
     /// The room removed it.
     case removed
+    /// A member took its key out of the roster.
+    case evicted
     /// The room has no place for it.
     case full
     /// Another node uses the same identity.
@@ -147,6 +167,8 @@ package enum AdmissionFailure: Error, Hashable, Sendable {
     case ownInvite
     /// Admitted, but the room did not take this node in time.
     case notAdmitted
+    /// The node was removed from the room.
+    case evicted
 }
 
 /// An acknowledged write that a lost merge took out of the state.

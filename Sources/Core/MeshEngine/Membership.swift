@@ -55,6 +55,10 @@ struct JoinAttempt: Sendable {
     var failure: AdmissionFailure = .notFound
     /// The protocol version of an incompatible inviter seen during the attempt.
     var otherVersion: UInt8?
+    /// The rooms that must be resumed instead of joined.
+    var stored: [RoomID] = []
+    /// A roster that arrived before the grant.
+    var earlyRoster: [UInt8]?
 
     /// The failure to report; an answer from a compatible inviter takes precedence.
     var finalFailure: AdmissionFailure {

@@ -4,10 +4,10 @@ package import MeshWire
 ///
 /// ```
 /// text name ≤ 64 · colour u32 (0 none; else 0x01RRGGBB) · device u8 · avatar 32 (zero: none)
-/// hasPerson u8 (· person 32 · proof 64) · signature 64
+/// flags u8 (1: · person 32 · proof 64) (2: · owner 32) · signature 64
 /// ```
 ///
-/// At most 300 bytes. The state carries the signatures and does not judge them: who shows a profile asks
+/// At most 332 bytes. The state carries the signatures and does not judge them: who shows a profile asks
 /// whether they hold. Nothing fetches an avatar yet; its place is kept.
 package struct MemberProfile: Hashable, Sendable {
     /// What it is called; anything at all, so whoever shows it cleans it.
@@ -20,6 +20,8 @@ package struct MemberProfile: Hashable, Sendable {
     package var avatar = ContentID.zero
     /// The person behind it, if it says so.
     package var person: Person?
+    /// For a program, the node that let it in; session bans apply to that node.
+    package var owner: NodeID?
     /// The node's signature of ``signedBytes(of:)``, 64 bytes; all zero until it is signed.
     package var signature = [UInt8](repeating: 0, count: signatureBytes)
 
@@ -46,6 +48,7 @@ package struct MemberProfile: Hashable, Sendable {
     /// Whether it shows nothing.
     package var isEmpty: Bool {
         name.isEmpty && colour == 0 && device == 0 && avatar == .zero && person == nil
+            && owner == nil
     }
 
     /// The bytes that the node signs, behind label and room: the life of the node, and every field.
@@ -75,10 +78,12 @@ package struct MemberProfile: Hashable, Sendable {
         writer.write(colour)
         writer.write(device)
         writer.write(avatar)
-        writer.write(flag: person != nil)
-        guard let person else { return }
-        writer.write(person.key)
-        writer.write(person.proof)
+        writer.write(UInt8((person == nil ? 0 : 1) | (owner == nil ? 0 : 2)))
+        if let person {
+            writer.write(person.key)
+            writer.write(person.proof)
+        }
+        if let owner { writer.write(owner) }
     }
 
     func write(to writer: inout ByteWriter) {
@@ -108,12 +113,15 @@ extension ByteReader {
         profile.colour = try read()
         profile.device = try read()
         profile.avatar = try read()
-        if try readFlag() {
+        let flags: UInt8 = try read()
+        guard flags <= 3 else { throw .invalid(at: offset - 1) }
+        if flags & 1 != 0 {
             profile.person = MemberProfile.Person(
                 key: try read(),
                 proof: try readBytes(MemberProfile.signatureBytes)
             )
         }
+        if flags & 2 != 0 { profile.owner = try read() as NodeID }
         profile.signature = try readBytes(MemberProfile.signatureBytes)
         return profile
     }

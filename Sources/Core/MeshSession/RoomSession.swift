@@ -10,7 +10,7 @@ package struct RoomSession: Hashable, Sendable {
     /// The entry of the log that started it.
     package let startedAt: Position
     /// How long it lives.
-    package let lifetime: SessionLifetime
+    package internal(set) var lifetime: SessionLifetime
     /// The place of which the room has one; empty for none.
     package let slot: String
     /// What the participants do together.

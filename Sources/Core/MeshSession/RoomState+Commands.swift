@@ -211,7 +211,7 @@ extension RoomState {
         if let present = session.participant(of: member.process) {
             throw .alreadyJoined(present.id)
         }
-        guard !session.bans.contains(member.process.nodeID) else { throw .banned }
+        guard !session.bans.contains(owner(of: member.process)) else { throw .banned }
         guard !session.options.isLocked else { throw .locked }
         let capacity = min(Int(session.options.capacity), Limits.participants)
         guard session.participants.count < capacity else {
@@ -264,11 +264,12 @@ extension RoomState {
         guard let participant = sessions[index].participant(target) else {
             throw .noSuchParticipant(target)
         }
-        if isBan, !sessions[index].bans.contains(participant.process.nodeID) {
+        let owner: NodeID = owner(of: participant.process)
+        if isBan, !sessions[index].bans.contains(owner) {
             guard sessions[index].bans.count < SessionLimits.bans else {
                 throw .full(.bans, limit: SessionLimits.bans)
             }
-            sessions[index].bans.append(participant.process.nodeID)
+            sessions[index].bans.append(owner)
             sessions[index].bans.sort()
         }
         sessions[index].kicked.append(target)

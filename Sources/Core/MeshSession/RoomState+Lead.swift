@@ -78,12 +78,18 @@ extension RoomState {
         }
         let participant = sessions[index].participants.remove(at: place)
         sessions[index].clearSeats()
+        if participant.process.isDurable, reason == .processLeft || reason == .expired,
+            sessions[index].lifetime == .untilEmpty
+        {
+            sessions[index].lifetime = .stored
+        }
         let session = sessions[index]
         events.append(.participantLeft(session.id, participant, reason))
         let isOrphan =
             session.lifetime == .endsWhenInitiatorLeaves
             && participant.process == session.initiator
-        if isOrphan || session.participants.isEmpty {
+        let isKept: Bool = session.lifetime == .stored && !session.values.entries.isEmpty
+        if isOrphan || session.participants.isEmpty && !isKept {
             end(sessionAt: index, isOrphan ? .initiatorLeft : .everyoneLeft)
         } else if session.lead == id {
             setLead(session.successor, sessionAt: index, .succeeded)

@@ -119,6 +119,9 @@ package struct RoomState: Sendable {
     /// The bytes of all sessions.
     var byteCount: Int { sessions.reduce(0) { $0 + $1.byteCount } }
 
+    /// The node that answers for a process: its own, or the one that let a program in.
+    func owner(of process: ProcessID) -> NodeID { member(process)?.profile.owner ?? process.nodeID }
+
     func sessionIndex(_ id: SessionID) -> Int? {
         sessions.firstIndex { $0.id == id }
     }

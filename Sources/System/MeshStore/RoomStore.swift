@@ -69,6 +69,9 @@ package struct RoomStore: Sendable {
     @discardableResult
     package func delete(_ room: RoomID) throws(RoomStoreError) -> Bool {
         do {
+            for suffix in [".db-wal", ".db-shm", ".db", ".db.damaged"] {
+                _ = try Directory(path).remove(fileName(room, suffix: suffix))
+            }
             return try Directory(path).remove(fileName(room))
         } catch let error where error.code == FileError.Code.noEntry {
             return false
@@ -77,8 +80,13 @@ package struct RoomStore: Sendable {
         }
     }
 
-    private func fileName(_ room: RoomID) -> String {
-        hexadecimal(Hash.plain(room.bytes.raw, outputBytes: 16)) + Self.suffix
+    /// Where a durable node keeps the room's state.
+    package func databasePath(_ room: RoomID) -> String {
+        "\(path)/\(fileName(room, suffix: ".db"))"
+    }
+
+    private func fileName(_ room: RoomID, suffix: String = suffix) -> String {
+        hexadecimal(Hash.plain(room.bytes.raw, outputBytes: 16)) + suffix
     }
 
     private func read(_ name: String, in directory: borrowing Directory) throws -> RoomRecord {

@@ -19,7 +19,8 @@ package enum LocalRoom {
         let invite: Invite
         do throws(ControlFailure) {
             let client = try ControlClient(path: places.controlSocket)
-            let reply = try client.answer(to: client.send("invite.open"), within: .seconds(5))
+            let request = try client.send("invite.open", [JSON.Member("isForProgram", true)])
+            let reply = try client.answer(to: request, within: .seconds(5))
             invite = try reply.decode(Invite.self)
         } catch {
             if ["notRunning", "noRoom"].contains(error.code) { throw .noRoom }

@@ -115,6 +115,7 @@ let commandTable: [CommandSpecification] = [
             .value("--fault", "TEXT", "inject faults into outgoing packets", repeatable: true),
             .value("--metrics", "ADDRESS", "serve OpenMetrics at this local port or IP:PORT"),
             .flag("--detach", "run in the background; return when the node is ready"),
+            .flag("--ephemeral", "keep the room's values in memory only"),
             .flag("--no-room", "start without a room and wait for 'huddle join'"),
             .flag("--loopback", "use only the loopback interface"),
             jsonOption,
@@ -320,6 +321,20 @@ let commandTable: [CommandSpecification] = [
         body: AdoptCommand.run
     ),
     CommandSpecification(
+        name: "remove",
+        operands: "MEMBER",
+        summary: "remove a member and its programs from the room",
+        discussion: [
+            "MEMBER is a name, a fingerprint or at least 4 characters of one; 'huddle peers' lists "
+                + "them. It need not be online. The room gets a new secret, and all open invitations "
+                + "are closed. Only a new invitation brings the member back."
+        ],
+        examples: ["huddle remove bob"],
+        operandCount: 1...13,
+        options: [jsonOption],
+        body: RemoveCommand.run
+    ),
+    CommandSpecification(
         name: "leave",
         summary: "leave the room permanently; the node keeps running",
         options: [jsonOption],
@@ -464,7 +479,8 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "Without arguments, prints this node's fingerprint. 'path' prints the location "
                 + "of the key file. 'new' creates the file, but never replaces one. 'verify' "
-                + "checks whether a full fingerprint belongs to a member of the room."
+                + "checks whether a full fingerprint belongs to a member of the room, and remembers "
+                + "it for that member's name."
         ],
         operandCount: 0...14,
         verbs: ["new", "path", "verify"],

@@ -80,7 +80,7 @@ enum ChatCommand {
     private static func show(_ line: ControlReply, _ invocation: Invocation) throws(Failure) {
         guard !invocation.wantsJSON else { return Terminal.print(line.json) }
         let event: ChatEvent = try line.decode()
-        let name = event.from.printable
+        let name = (event.label ?? event.from).printable
         switch line.header.event.flatMap(EventKind.init) {
         case .chat:
             guard event.isLocal != true || event.isHistory == true || !Terminal.isInteractive else {

@@ -16,6 +16,11 @@ struct Greeting: Codable, Sendable {
     /// Present if `--join-file` was used to enter the room.
     var hasJoined: Bool?
     var storeFailure: String?
+    var damagedDatabase: String?
+    /// Present if the node learned at its start that it was removed from its stored room.
+    var wasRemoved: Bool?
+    /// The stored room that a new one has displaced.
+    var previousRoom: String?
 
     /// The greeting of a node that was running already.
     init(_ status: Status) {
@@ -63,8 +68,22 @@ struct Greeting: Codable, Sendable {
         } else {
             lines.append("  not in a room; join one with 'huddle join CODE'")
         }
+        if wasRemoved == true {
+            lines.append(
+                "  \(Style.yellow("warning")) a member had removed this node from its previous room"
+            )
+        }
+        if let previousRoom {
+            lines.append(
+                "  the previous room \(Style.bold(previousRoom.printable)) is still stored; to go back, "
+                    + "run 'huddle leave', 'huddle down' and 'huddle up'"
+            )
+        }
         if let (message, fix) = storeFailure.map(Status.warning) {
             lines.append("  \(Style.yellow("warning")) \(message.printable); \(fix)")
+        }
+        if let note = damagedDatabase.map(Status.warning(damagedDatabase:)) {
+            lines.append("  \(Style.yellow("warning")) \(note.printable)")
         }
         if isForeground {
             lines.append(

@@ -17,7 +17,7 @@ enum SessionsCommand {
         var grid = Grid(["activity", "title", "lead", "participants", "session"])
         for session in sessions {
             let participants = session.participants.map { who in
-                who.name.printable + (who.isPresent ? "" : " (away)")
+                (who.label ?? who.name).printable + (who.isPresent ? "" : " (away)")
             }
             grid.add([
                 session.activity.printable, session.title.shown,

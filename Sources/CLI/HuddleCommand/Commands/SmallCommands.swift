@@ -4,6 +4,9 @@ import HuddleControl
 import HuddleLab
 import MeshFaults
 
+private let lossWarning: String =
+    "\n  no other member was online, so any values that only this node had are lost"
+
 /// `huddle leave`: out of the room for good; the node stays up.
 enum LeaveCommand {
     @MainActor
@@ -16,7 +19,21 @@ enum LeaveCommand {
         return switch answer.stopped {
         case "joining": "cancelled the join attempt; this node is not in a room"
         case "resuming": "stopped reconnecting and left room \(room); its keys were deleted"
-        default: "left room \(room); its keys were deleted"
+        default:
+            "left room \(room); its keys and values were deleted"
+                + (answer.losesValues == true ? lossWarning : "")
+        }
+    }
+}
+
+/// `huddle remove`: takes a member out of the room for good.
+enum RemoveCommand {
+    @MainActor
+    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        try invocation.run(.removeMember(member: invocation.operands.joined(separator: " "))) {
+            (member: MemberKey) in
+            "removed \(Style.bold(member.name.printable)) (\(member.fingerprint.printable.prefix(8))); "
+                + "the room has a new secret, and its open invitations are closed"
         }
     }
 }
@@ -51,9 +68,7 @@ enum DownCommand {
         let answer: Shutdown = try reply.decode()
         let brings = answer.resumes == nil ? "it" : "it and resume its room"
         var text = "the node has stopped; run 'huddle up' to restart \(brings)"
-        if answer.losesValues {
-            text += "\n  the room's values are lost: no other member was online to keep them"
-        }
+        if answer.losesValues { text += lossWarning }
         Terminal.print(invocation.wantsJSON ? reply.json : text)
         return ExitCode.success
     }

@@ -27,6 +27,10 @@ enum StatusCommand {
         lines += status.warnings.map {
             "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"
         }
+        let notes: [String?] =
+            [status.damagedDatabase.map(Status.warning(damagedDatabase:))]
+            + (status.keyChanges ?? []).map(\.message)
+        for case let note? in notes { lines.append("\(Style.yellow("warning")) \(note.printable)") }
         guard let room = status.room else {
             lines.append(
                 "\(label("room"))none; run 'huddle join CODE', or 'huddle down' and 'huddle "
@@ -67,7 +71,12 @@ enum StatusCommand {
             head += "; if all members were down at once, run 'huddle adopt'"
         }
         lines.append(head)
-        for member in members { lines.append("        " + line(member)) }
+        for member in members where !members.contains(where: { $0.fingerprint == member.owner }) {
+            lines.append("        " + line(member))
+            lines += members.filter { $0.owner == member.fingerprint }.map {
+                "          " + line($0)
+            }
+        }
         lines += absences(away)
         for session in status.sessions {
             // The node's own sessions bear its name in front.
@@ -76,7 +85,9 @@ enum StatusCommand {
                 with: "",
                 maxReplacements: 1
             )
-            let names = session.participants.map { $0.name.printable }.joined(separator: ", ")
+            let names = session.participants.map { ($0.label ?? $0.name).printable }.joined(
+                separator: ", "
+            )
             lines.append("\(label("session"))\(activity)  \(names)")
         }
         if !status.invites.isEmpty {
@@ -111,6 +122,7 @@ enum StatusCommand {
             "\(mark) \(member.name.printable.padded(20)) \(member.fingerprint.printable.prefix(8))"
         if isLeader { line += "  leader" }
         if member.isLocal { line += "  this node" }
+        if let owner = member.owner { line += "  program of \(owner.printable.prefix(8))" }
         if !isPresent { line += "  away" }
         return line
     }
@@ -137,7 +149,9 @@ enum PeersCommand {
     }
 
     private static func text(_ answer: PeerList) -> String {
-        guard !answer.peers.isEmpty else { return "no peers; run 'huddle invite' to invite one" }
+        guard !answer.peers.isEmpty || answer.offline != nil else {
+            return "no peers; run 'huddle invite' to invite one"
+        }
         var grid = Grid([
             "", "name", "fingerprint", "address", "state", "rtt", "lost", "sent", "received",
         ])
@@ -153,6 +167,10 @@ enum PeersCommand {
                 peer.datagramsSent.map(String.init) ?? "-",
                 peer.datagramsReceived.map(String.init) ?? "-",
             ])
+        }
+        for member in answer.offline ?? [] {
+            let key: String = String(member.fingerprint.printable.prefix(8))
+            grid.add([" ", member.name.printable, key, "-", "offline", "-", "-", "-", "-"])
         }
         return grid.text
     }

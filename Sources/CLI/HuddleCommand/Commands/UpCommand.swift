@@ -2,6 +2,7 @@ import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import HuddleSQLite
 import MeshCrypto
 import MeshEngine
 import MeshFaults
@@ -49,6 +50,7 @@ enum UpCommand {
         }
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
+        if !invocation.has("--ephemeral") { configuration.useSQLite() }
         configuration.interfaces = try invocation.interfaces()
         guard !(invocation.has("--room") && invocation.has("--no-room")) else {
             throw .usage("--room and --no-room are mutually exclusive", command: "up")
@@ -109,6 +111,7 @@ enum UpCommand {
                 node: node,
                 path: path,
                 version: Usage.version,
+                log: { Terminal.log($0.printable) },
                 onNotice: NoticesCommand.log,
                 onDown: { ending.end(ExitCode.success) }
             )
@@ -116,6 +119,7 @@ enum UpCommand {
             greeting = try await enterRoom(invocation, node)
             await node.finishSaving()
             greeting.storeFailure = await node.storeFailure
+            greeting.damagedDatabase = await node.damagedDatabase
             let isUnused = await node.wasAlwaysAlone
             if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
                 await server.noteUnused(room: room)
@@ -128,6 +132,9 @@ enum UpCommand {
         if let readiness = try Readiness(invocation) {
             readiness.tell(JSON(encoding: greeting))
             Terminal.log(greeting.logLine)
+            if let path = greeting.damagedDatabase {
+                Terminal.log(Status.warning(damagedDatabase: path).printable)
+            }
         } else if invocation.wantsJSON {
             Terminal.print(JSON(encoding: greeting).description)
         } else {
@@ -158,30 +165,31 @@ enum UpCommand {
         guard !invocation.has("--no-room") else { return greeting }
         let policy = try policy(invocation)
         let addresses: [SocketAddress] = try invocation.peerAddresses()
-        if let file = try JoinFile(invocation), (try? await node.hasSharedRoom()) == false {
-            let room: Room = try await file.join(node, at: addresses)
-            (greeting.room, greeting.hasJoined) = (await node.nameOfRoom, true)
-            greeting.others = await room.members.filter { !$0.isLocal && $0.isPresent }.map(\.name)
-            return greeting
-        }
+        let file: JoinFile? = try JoinFile(invocation)
+        let name: String? = invocation.value("--room")
+        let hasSharedRoom: Bool = (try? await node.hasSharedRoom()) != false
+        var room: Room?
         do {
-            if let name = invocation.value("--room") {
-                greeting.room = try await node.createRoom(named: name, policy: policy).name
-                greeting.isNew = true
-            } else if let room = try await node.resumeRoom(at: addresses) {
-                greeting.room = await node.nameOfRoom
-                greeting.others = await room.members.filter { !$0.isLocal && $0.isPresent }.map(
-                    \.name
-                )
-            } else {
-                greeting.room =
-                    try await node.createRoom(named: roomName(of: node), policy: policy).name
+            if name == nil, file == nil || hasSharedRoom {
+                room = try await node.resumeRoom(at: addresses)
+            }
+            greeting.wasRemoved = await node.isEvicted ? true : nil
+            if room == nil { greeting.previousRoom = await node.roomToResume() }
+            if room == nil, let file, name == nil || !hasSharedRoom {
+                (room, greeting.hasJoined) = (try await file.join(node, at: addresses), true)
+            } else if room == nil {
+                room = try await node.createRoom(named: name ?? roomName(of: node), policy: policy)
                 greeting.isNew = true
             }
-        } catch {
+            greeting.room = greeting.isNew ? room?.name : await node.nameOfRoom
+            greeting.others = await (room?.members ?? []).filter { !$0.isLocal && $0.isPresent }
+                .map { $0.name.isEmpty ? $0.node.shortFingerprint : $0.name }
+        } catch let error as HuddleError {
             // 'huddle leave' came first: the node stays up, in no room.
             guard error.kind == .cancelled else { throw Failure(error) }
             greeting.room = nil
+        } catch {
+            throw error as? Failure ?? Failure("system", "\(error)")
         }
         return greeting
     }

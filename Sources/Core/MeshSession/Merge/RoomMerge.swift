@@ -219,7 +219,7 @@ struct RoomMerge {
         for participant in session.participants where mine.participant(participant.id) == nil {
             guard ours.member(participant.process) != nil,
                 !mine.kicked.contains(participant.id),
-                !mine.bans.contains(participant.process.nodeID)
+                !mine.bans.contains(theirs.owner(of: participant.process))
             else { continue }
             // Where the process lives decides whether it takes part: it is there, or it was taken
             // out here although nobody there did.

@@ -102,7 +102,7 @@ extension RoomState {
             guard let index = sessionIndex(changes.id),
                 let participant = sessions[index].participant(leaving.participant)
             else { continue }
-            let isBan = sessions[index].bans.contains(participant.process.nodeID)
+            let isBan = sessions[index].bans.contains(owner(of: participant.process))
             remove(
                 leaving.participant,
                 fromSessionAt: index,

@@ -11,6 +11,10 @@ extension Connection {
         guard let largestSent = spaces[space].largestSent, largest <= largestSent else {
             throw .unsentAcknowledged(largest)
         }
+        for number in spaces[space].unsent
+        where frame.ranges.contains(where: { $0.contains(number) }) {
+            throw .unsentAcknowledged(number)
+        }
         let isLargestNew = spaces[space].largestAcknowledged.map { largest > $0 } ?? true
         let previous: UInt64? = spaces[space].largestAcknowledged
         var arrived: UInt64 = 0

@@ -263,6 +263,13 @@ package struct Connection: Sendable {
         spaces[index].largestSent = max(spaces[index].largestSent ?? number, number)
     }
 
+    /// Makes it a violation to acknowledge a number that no packet had.
+    package mutating func markUnsent(space: UInt32, number: UInt64) {
+        excludeFromLoss(space: space, number: number)
+        let index: Int = spaceIndex(space)
+        spaces[index].unsent = spaces[index].unsent.suffix(3) + [number]
+    }
+
     /// Leaves a skipped packet out of the loss figure, because it went on another path.
     mutating func excludeFromLoss(space: UInt32, number: UInt64) {
         let index: Int = spaceIndex(space)

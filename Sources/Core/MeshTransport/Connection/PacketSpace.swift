@@ -100,6 +100,8 @@ struct PacketSpace: Sendable {
     var acknowledged = NumberRanges()
     /// The packets above the largest acknowledged one that were sent on other paths.
     var offPath: [UInt64] = []
+    /// The last numbers that were skipped.
+    var unsent: [UInt64] = []
     /// No packet below this number is in flight.
     var lowestInFlight: UInt64 = 0
     /// When the next packet counts as lost by time.

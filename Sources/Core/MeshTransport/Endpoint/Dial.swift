@@ -37,6 +37,8 @@ final class Dial {
     var address: SocketAddress { path.remote }
     /// Whether only a beacon names the address, so that the amplification limit applies.
     var isLimited: Bool = false
+    /// Whether the first transmission is left out, so that another dial gets a head start.
+    var isDelayed: Bool = false
     /// Our index; the same after a RETRY.
     let index: UInt32
     let clientNonce: ClientNonce
@@ -89,10 +91,11 @@ final class Dial {
         phase = mode == .code ? .hello : .first
     }
 
-    /// Whether both dials try different addresses of one responder, with the same keys.
+    /// Whether both dials try to reach one responder by the same right.
     func isSibling(of other: Dial) -> Bool {
         guard self !== other, mode == other.mode, expected == other.expected else { return false }
-        return mode == .member ? expected != nil : keys?.invite == other.keys?.invite
+        return mode == .member
+            ? expected != nil || address == other.address : keys?.invite == other.keys?.invite
     }
 
     /// When to look at the dial again.
@@ -128,6 +131,8 @@ final class HalfOpen {
     let firstMAC: [UInt8]
     /// When its HS1 came last.
     var touched: Instant
+    /// Whether its HS1 came with a cookie, which a replay from another address cannot.
+    var hasCookie: Bool = false
     /// An HS3 that verified, of a process not in the roster yet.
     var held: (third: LaterMessage, mac: [UInt8], until: Instant)?
 

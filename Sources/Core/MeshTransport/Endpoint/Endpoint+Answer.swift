@@ -48,6 +48,7 @@ extension Endpoint {
         }
         let mac = Mac1.of(datagram)
         if let known = halfOpen.first(where: { $0.firstMAC == mac && $0.source == source }) {
+            guard mayReply(to: source, now: now) else { return }
             known.touched = now
             outbox.append((source, known.handshake.second))
             return
@@ -77,6 +78,7 @@ extension Endpoint {
             let second = handshake.second
             let index = handshake.index
             let entry = HalfOpen(handshake, source: source, firstMAC: mac, now: now)
+            entry.hasCookie = message.cookie != .zero
             halfOpen.append(entry)
             indices.assign(index, to: .halfOpen(entry))
             outbox.append((source, second))
@@ -150,7 +152,8 @@ extension Endpoint {
             guard !yieldsToOwnDial(accepted.peer.nodeID, at: entry.source.remote, now: now) else {
                 return
             }
-            guard keys.mode != .member || isAllowed(accepted.peer.nodeID) else {
+            let peer: NodeID = accepted.peer.nodeID
+            guard keys.mode != .member || isAllowed(peer) || revoked.contains(peer) else {
                 entry.held = (message, mac, now + configuration.rosterHold)
                 return
             }
@@ -163,7 +166,7 @@ extension Endpoint {
             statistics.forgedHandshakes += 1
             guard keys.mode == .code else { return }
             drop(entry, now: now)
-            countGuess(of: keys, now: now)
+            countGuess(of: keys, from: entry.source.remote, now: now)
         }
     }
 
@@ -184,7 +187,8 @@ extension Endpoint {
         let proof = accepted.authentication.encode()
         let box = KeyBox(accepted.takeKeys())
         halfOpen.removeAll { $0 === entry }
-        let peer = peerOrNew(claim, at: entry.source, now: now)
+        let isRevoked: Bool = mode == .member && revoked.contains(claim.nodeID)
+        let peer = isRevoked ? nil : peerOrNew(claim, at: entry.source, now: now)
         let keys = PairKeys(
             box: box,
             peer: claim,
@@ -212,7 +216,7 @@ extension Endpoint {
             keys.dial = endOwnDials(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
             // Refused after authentication only; nobody is displaced.
-            keys.refusal = .roomFull
+            keys.refusal = isRevoked ? .evicted : .roomFull
             if refused.count >= 16 { release(refused.removeFirst(), now: now) }
             refused.append(keys)
         }

@@ -15,7 +15,10 @@ extension Endpoint {
     func keys(of mode: HandshakeMode, fitting datagram: RawSpan) -> ModeKeys? {
         switch mode {
         case .member:
-            if let roomKeys, Mac1.isValid(datagram, key: roomKeys.mac1Key) { return roomKeys }
+            for case let keys? in [roomKeys, fallbackKeys]
+            where Mac1.isValid(datagram, key: keys.mac1Key) {
+                return keys
+            }
         case .link:
             for invite in invites where Mac1.isValid(datagram, key: invite.linkKeys.mac1Key) {
                 return invite.linkKeys
@@ -87,6 +90,15 @@ extension Endpoint {
         return true
     }
 
+    /// Whether a source may have one more RETRY or repeated HS2.
+    mutating func mayReply(to source: NetworkPath, now: Instant) -> Bool {
+        // The groups change between a dial's retries, so that no source stays in a flooder's.
+        let round: UInt64 = UInt64(truncatingIfNeeded: now.nanoseconds / 250_000_000)
+        if retryBudget.take(source.remote, salt: round, now: now) { return true }
+        statistics.overBudget += 1
+        return false
+    }
+
     mutating func sendRetry(
         to source: NetworkPath,
         index: UInt32,
@@ -96,10 +108,7 @@ extension Endpoint {
         request: [UInt8],
         now: Instant
     ) {
-        guard retryBudget.take(now: now) else {
-            statistics.overBudget += 1
-            return
-        }
+        guard mayReply(to: source, now: now) else { return }
         cookies.rotate(now: now, from: &secrets)
         let cookie = cookies.cookie(
             for: source.remote,
@@ -113,13 +122,17 @@ extension Endpoint {
     }
 
     /// Makes room for one half-open handshake: the oldest of its source, else the oldest of all.
+    ///
+    /// Those without a cookie go first.
     mutating func makeRoom(for source: SocketAddress, now: Instant) {
         func isSame(_ entry: HalfOpen) -> Bool {
             source.isLoopback
                 ? entry.source.remote == source
                 : entry.source.remote.with(port: 0) == source.with(port: 0)
         }
-        func isOlder(_ left: HalfOpen, _ right: HalfOpen) -> Bool { left.touched < right.touched }
+        func isOlder(_ left: HalfOpen, _ right: HalfOpen) -> Bool {
+            left.hasCookie == right.hasCookie ? left.touched < right.touched : right.hasCookie
+        }
         let same = halfOpen.filter(isSame)
         let oldest: HalfOpen? =
             if same.count >= configuration.halfOpenPerSource {

@@ -185,6 +185,20 @@ extension Endpoint {
         dials.append(dial)
         indices.assign(dial.index, to: .dial(dial))
         sendFirst(dial, cookie: .zero, now: now)
+        guard dial.mode == .member, let fallbackKeys, dial.keys?.psk !== fallbackKeys.psk else {
+            return
+        }
+        let second: Dial = makeDial(
+            dial.id,
+            isAsked: false,
+            renewal: dial.renewal,
+            expected: dial.expected,
+            keys: fallbackKeys,
+            address: dial.address,
+            now: now
+        )
+        (second.isLimited, second.isDelayed) = (dial.isLimited, true)
+        begin(second, now: now)
     }
 
     /// A new Noise state and its HS1: the prologue contains the cookie.
@@ -216,6 +230,7 @@ extension Endpoint {
     }
 
     mutating func transmit(_ dial: Dial) {
+        guard !exchange(&dial.isDelayed, with: false) else { return }
         guard !dial.isLimited || amplification.spend(dial.bytes.count, on: dial.address) else {
             return
         }
@@ -227,7 +242,9 @@ extension Endpoint {
     /// Ends a dial and says why, if the owner asked for it.
     mutating func fail(_ dial: Dial, _ failure: JoinFailure, now: Instant) {
         drop(dial, now: now)
-        if dial.isAsked { events.append(.dialFailed(dial.id, failure)) }
+        if dial.isAsked || failure == .refused(.evicted) {
+            events.append(.dialFailed(dial.id, failure))
+        }
     }
 
     /// Ends a dial in silence.

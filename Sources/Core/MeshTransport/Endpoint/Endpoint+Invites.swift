@@ -88,9 +88,10 @@ extension Endpoint {
     }
 
     /// A wrong confirmation of the right form: one guess; the fifth burns the invite.
-    mutating func countGuess(of keys: ModeKeys, now: Instant) {
+    mutating func countGuess(of keys: ModeKeys, from source: SocketAddress, now: Instant) {
         guard keys.mode == .code, let index = inviteIndex(of: keys) else { return }
         statistics.guesses += 1
+        events.append(.wrongGuess(slot: keys.slot, from: source))
         invites[index].guesses += 1
         invites[index].nextTry = now + configuration.guessSpacing
         guard invites[index].guesses >= configuration.guessesMaximum else { return }

@@ -14,6 +14,11 @@ extension Endpoint {
     /// The life of the peer that is connected.
     package func incarnation(of peer: NodeID) -> UInt64? { connected(peer)?.incarnation }
 
+    /// The kind of a process that has proved itself, even if it is not connected yet.
+    package func kind(of peer: NodeID) -> ProcessKind? {
+        self.peer(peer)?.allKeys.first.map { ProcessKind(incarnation: $0.incarnation) }
+    }
+
     /// Where the peer is.
     package func address(of peer: NodeID) -> SocketAddress? { connected(peer)?.address }
 

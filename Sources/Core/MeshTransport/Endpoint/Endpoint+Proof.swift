@@ -124,6 +124,10 @@ extension Endpoint {
             return
         }
         if let reason = refusal(in: reader) {
+            // Only a member can say that this node was removed.
+            guard reason != .evicted || isAllowed(claim.nodeID) else {
+                return fail(dial, .unconfirmed, now: now)
+            }
             fail(dial, reason == .roomFull ? .roomFull : .refused(reason), now: now)
             return
         }

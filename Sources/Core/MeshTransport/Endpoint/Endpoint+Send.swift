@@ -11,6 +11,7 @@ extension Endpoint {
         flushOutbox(into: &batch, now: now)
         boundMemory()
         for peer in peerTable where peer.isDue(at: now) {
+            skipPacketNumber(to: peer)
             if peer.address.relayed == nil {
                 build(peer, into: &batch, now: now)
             } else {
@@ -22,6 +23,16 @@ extension Endpoint {
         statistics.sent &+= UInt64(batch.entries.count - entries)
         statistics.sentBytes &+= UInt64(batch.storage.count - bytes)
         return deadline(now: now)
+    }
+
+    /// Now and then leaves a number unused; a peer that acknowledges it is lying (RFC 9000 section 21.4).
+    private mutating func skipPacketNumber(to peer: Peer) {
+        guard let keys = peer.current else { return }
+        let number: UInt64 = keys.box.traffic.sealing.counter
+        guard number >= keys.nextSkip else { return }
+        keys.nextSkip = number + 256 + chance.next() % 2048
+        keys.box.traffic.sealing.skip(to: number + 1)
+        peer.connection.markUnsent(space: keys.space, number: number)
     }
 
     /// All connections of a node hold so much at most, 256 MiB (`20-transport.md` §2).

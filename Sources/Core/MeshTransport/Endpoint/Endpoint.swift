@@ -32,7 +32,10 @@ package struct Endpoint: ~Copyable {
     // Who may come in.
     var room: RoomSecret?
     var roomKeys: ModeKeys?
-    var roster: [NodeID] = []
+    /// The keys of the room's first secret, for members that have missed a rotation.
+    var fallbackKeys: ModeKeys?
+    var roster: Set<NodeID> = []
+    var revoked: Set<NodeID> = []
     var anyoneWithSecret = true
     var invites: [Invite] = []
 
@@ -64,7 +67,7 @@ package struct Endpoint: ~Copyable {
     var cookieless: TokenBucket
     var arithmetic: TokenBucket
     var arithmeticOfCodes: TokenBucket
-    var retryBudget: TokenBucket
+    var retryBudget: SourceBuckets
 
     /// An endpoint without a room.
     ///
@@ -102,10 +105,8 @@ package struct Endpoint: ~Copyable {
         chance = SeededGenerator(seed: seed).stream("endpoint")
         indices = IndexTable(rest: configuration.indexRest)
         cookies = CookieJar(now: now, from: &secrets)
-        sources = SourceBuckets(
-            key: (secrets.word(), secrets.word()),
-            rate: configuration.sourceRate
-        )
+        let key: (UInt64, UInt64) = (secrets.word(), secrets.word())
+        sources = SourceBuckets(key: key, rate: configuration.sourceRate)
         func bucket(_ rate: Double) -> TokenBucket {
             TokenBucket(perSecond: rate, burst: rate, now: now)
         }
@@ -114,7 +115,7 @@ package struct Endpoint: ~Copyable {
         arithmeticOfCodes = bucket(
             configuration.arithmeticRate * configuration.arithmeticShareOfCodes
         )
-        retryBudget = bucket(configuration.retryRate)
+        retryBudget = SourceBuckets(key: key, rate: configuration.retryRate)
         self.secrets = secrets
     }
 
@@ -153,7 +154,9 @@ package struct Endpoint: ~Copyable {
     /// Takes the room whose members may dial us and whom we may dial; `nil` for none.
     ///
     /// Pairs that are up stay so; open invites burn with their room.
-    package mutating func setRoom(_ secret: RoomSecret?, now: Instant) {
+    package mutating func setRoom(_ secret: RoomSecret?, fallback: RoomSecret? = nil, now: Instant)
+    {
+        if fallback == nil || fallbackKeys == nil { fallbackKeys = fallback.map(ModeKeys.member) }
         if let secret, let room, secret.isEqual(to: room) { return }
         room = secret
         roomKeys = secret.map { ModeKeys.member($0) }
@@ -162,13 +165,24 @@ package struct Endpoint: ~Copyable {
         closeInvites(now: now)
     }
 
+    /// Keeps the identity and the room's keys out of swap; returns whether all keys are locked.
+    package func lockSecrets() -> Bool {
+        let derived: [Secret?] = [roomKeys, fallbackKeys].flatMap { [$0?.psk, $0?.mac1Key] }
+        let results: [Bool] = (derived + [room?.secret]).compactMap { $0?.lockMemory() }
+        return node.identity.lockMemory() && slab.isLocked && !results.contains(false)
+    }
+
     /// Says who may come in member mode.
     ///
-    /// With `anyoneWithSecret` every holder of the room secret may. Else a process that proved itself
-    /// and is not in `allowed` is held up to 2 s for a call that adds it, then dropped.
-    package mutating func setRoster(_ allowed: [NodeID], anyoneWithSecret: Bool, now: Instant) {
-        roster = allowed.sorted()
-        self.anyoneWithSecret = anyoneWithSecret
+    /// If `isOpen`, every holder of the room secret may. Else a process that proved itself and is not
+    /// in `allowed` is held up to 2 s for a call that adds it, then dropped; a revoked one is told so.
+    package mutating func setRoster(
+        _ allowed: Set<NodeID>,
+        revoked: Set<NodeID> = [],
+        isOpen: Bool,
+        now: Instant
+    ) {
+        (roster, self.revoked, anyoneWithSecret) = (allowed, revoked, isOpen)
         releaseHeld(now: now)
     }
 

@@ -63,8 +63,8 @@ package struct EndpointConfiguration: Sendable {
     package var arithmeticRate = 100.0
     /// The part of ``arithmeticRate`` that code mode may use.
     package var arithmeticShareOfCodes = 0.5
-    /// Answers RETRY a second, 20,000.
-    package var retryRate = 20_000.0
+    /// Answers RETRY and repeats of HS2, a second and at once, for each of the 1,024 groups of sources.
+    package var retryRate: (perSecond: Double, burst: Double) = (20, 64)
     /// Initiations a second from the address of a live peer, which no flood can starve.
     package var peerRate = 2.0
     /// Dials under way at once.

@@ -129,12 +129,14 @@ package enum EndpointEvent: Sendable {
     case disconnected(peer: NodeID, incarnation: UInt64, reason: DisconnectReason)
     /// Packets to a connected peer take another path.
     case migrated(NodeID, NetworkPath)
-    /// A peer we asked by code or link let us in: ``Endpoint/setRoom(_:now:)`` takes the secret.
+    /// A peer we asked by code or link let us in: ``Endpoint/setRoom(_:fallback:now:)`` takes the secret.
     case granted(RoomSecret, by: NodeID)
     /// A guest came in by an own invite, which is burned after its last use.
     case inviteUsed(slot: UInt8, by: NodeID)
     /// An own invite burned without a guest.
     case inviteBurned(slot: UInt8, reason: BurnReason)
+    /// Somebody tried a wrong code for an own invite.
+    case wrongGuess(slot: UInt8, from: SocketAddress)
     /// A dial ended without a connection.
     case dialFailed(DialID, JoinFailure)
     /// Something happened on the lanes of a peer.

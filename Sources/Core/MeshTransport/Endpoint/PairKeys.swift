@@ -3,6 +3,8 @@ internal import MeshWire
 
 /// The keys of one finished handshake, and what the driver knows of them.
 final class PairKeys {
+    /// The packet number from which the next one is skipped.
+    var nextSkip: UInt64 = 256
     let box: KeyBox
     /// Who the peer proved to be.
     let peer: NodeID

@@ -33,7 +33,7 @@ struct TokenBucket: Sendable {
     }
 }
 
-/// The buckets of sources that proved their address by a cookie: a table of fixed size.
+/// The buckets of sources: a table of fixed size.
 ///
 /// A source is an IPv4 address, an IPv6 /64, or on loopback an address and a port: processes of one
 /// machine are no crowd. Sources whose keyed hashes fall on one slot share its bucket, so that no
@@ -51,8 +51,8 @@ struct SourceBuckets: Sendable {
     }
 
     /// Whether `source` may cost one more handshake now.
-    mutating func take(_ source: SocketAddress, now: Instant) -> Bool {
-        let slot = Int(hash(source) % UInt64(slots.count))
+    mutating func take(_ source: SocketAddress, salt: UInt64 = 0, now: Instant) -> Bool {
+        let slot = Int(hash(source, salt: salt) % UInt64(slots.count))
         var bucket =
             slots[slot] ?? TokenBucket(perSecond: rate.perSecond, burst: rate.burst, now: now)
         let taken = bucket.take(now: now)
@@ -61,9 +61,9 @@ struct SourceBuckets: Sendable {
     }
 
     /// The keyed hash of the part of the address that names a source.
-    private func hash(_ source: SocketAddress) -> UInt64 {
+    private func hash(_ source: SocketAddress, salt: UInt64) -> UInt64 {
         let isWide = !source.isIPv4 && !source.isLoopback && source.high >> 48 != 0xfe80
-        var hash = SipHash(key0: key.0, key1: key.1)
+        var hash = SipHash(key0: key.0, key1: key.1 ^ salt)
         hash.update(source.high)
         hash.update(isWide ? 0 : source.low)
         hash.update(source.isLoopback ? UInt64(source.port) : 0)

@@ -51,7 +51,10 @@ actor Agent {
         (configuration.identitySeed, configuration.port) = (plan.identitySeed, plan.port)
         configuration.faultSeed = plan.faultSeed &+ UInt64(plan.incarnation)
         // The run must begin with one room, however long the first handshake takes.
-        if plan.incarnation == 0 { configuration.adapt = { $0.resumeWindow = .seconds(60) } }
+        configuration.adapt = { [isFirst = plan.incarnation == 0] in
+            if isFirst { $0.resumeWindow = .seconds(60) }
+            $0.createsOpenRooms = true
+        }
         return configuration
     }
 

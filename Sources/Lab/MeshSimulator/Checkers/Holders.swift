@@ -17,7 +17,10 @@ package struct Holders: Sendable {
     package init() {}
 
     package mutating func check(_ seen: Observation) {
-        if let view = seen.view, members[view.epoch] == nil { members[view.epoch] = view.tags }
+        if let view = seen.view, members[view.epoch] == nil {
+            // order: those of a view are an array
+            members[view.epoch] = view.members.map(\.process).filter(view.isVoter).map(\.tag)
+        }
         guard last[seen.life] != seen.head else { return }
         last[seen.life] = seen.head
         let known = heads[seen.head.epoch]?[seen.tag] ?? 0

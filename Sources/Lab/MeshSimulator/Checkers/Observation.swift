@@ -27,6 +27,8 @@ package struct Observation: Sendable {
     package var life: Life
     /// Its short name in epochs.
     package var tag: UInt64
+    /// Its name in quorums.
+    package var voter: UInt64
     /// What it is in its room.
     package var role: Role
     /// The highest epoch it promised.
@@ -35,6 +37,8 @@ package struct Observation: Sendable {
     package var view: View?
     /// The last entry before the one of ``view``, if the log still holds it.
     package var follows: Position?
+    /// The same for the views just before, which may have begun and ended within one step.
+    package var earlier: [(view: Epoch, follows: Position)] = []
     /// The epoch of an acknowledgment that it sent against its promise.
     package var misacknowledged: Epoch?
     /// The last committed position it knows.
@@ -64,7 +68,7 @@ package struct Observation: Sendable {
         stateHash: UInt64? = nil
     ) {
         self.life = life
-        self.tag = tag
+        (self.tag, voter) = (tag, tag)
         self.role = role
         self.promised = promised
         self.view = view
@@ -99,5 +103,10 @@ extension Observation {
             stateHash: hashingState ? SipHash.hash(consensus.machine.snapshot()) : nil
         )
         follows = view.flatMap { consensus.position(at: $0.start.index &- 1) }
+        guard var later = follows, applied.index <= later.index + 8 else { return }
+        while head.index - later.index < 64, let before = consensus.position(at: later.index &- 1) {
+            if before.epoch != later.epoch { earlier.append((later.epoch, before)) }
+            later = before
+        }
     }
 }

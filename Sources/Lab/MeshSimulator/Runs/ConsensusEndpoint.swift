@@ -59,7 +59,7 @@ struct ConsensusEndpoint: ~Copyable {
             "process",
             UInt64(node) << 32 | UInt64(incarnation)
         )
-        let random = generator.next()
+        let random = ProcessKind.ephemeral.incarnation(random: generator.next())
         var tag = SipHash()
         tag.update(UInt64(node))
         tag.update(random)

@@ -63,7 +63,7 @@ package final class EndpointProcess: MeshProcess {
         draw = own.stream("dials")
         process = endpoint.process
         endpoint.setRoom(RoomSecret(from: &roomSecrets), now: now)
-        endpoint.setRoster([], anyoneWithSecret: true, now: now)
+        endpoint.setRoster([], isOpen: true, now: now)
     }
 
     package var marks: ConsensusMarks? { nil }
@@ -168,7 +168,9 @@ package final class EndpointProcess: MeshProcess {
                 guard let request = requests[peer]?.removeValue(forKey: token) else { continue }
                 events.append(.outcome(request: request, outcome))
             case .violation(let peer): events.append(.violation(peer))
-            case .connection, .granted, .inviteUsed, .inviteBurned, .dialFailed, .migrated: break
+            case .connection, .granted, .inviteUsed, .inviteBurned, .wrongGuess, .dialFailed,
+                .migrated:
+                break
             }
         }
     }

@@ -12,20 +12,49 @@ package final class EngineProcess: MeshProcess {
     package typealias Event = MeshEngine.Event
 
     /// This process.
-    package let process: ProcessID
+    package var process: ProcessID { engine.process }
 
     /// The application, in runs that have one.
     var client: SimulatedClient?
     package private(set) var transfers: Int = 0
 
     private var engine: Engine
+    private let disk: SimulatedDisk?
     private var outlets = Outlets()
 
     /// Seconds since 1970 at the world's beginning; any recent time would do.
     private static let unixOrigin: Int64 = 1_800_000_000
 
     /// The engine of `life`; its identity is that of the node, whatever the incarnation.
-    package init(life: Life, seed: UInt64, port: UInt16, clock: VirtualClock, now: Instant) {
+    package convenience init(
+        life: Life,
+        seed: UInt64,
+        port: UInt16,
+        clock: VirtualClock,
+        now: Instant
+    ) {
+        self.init(
+            life: life,
+            seed: seed,
+            port: port,
+            clock: clock,
+            disk: nil,
+            isOpen: true,
+            now: now
+        )
+    }
+
+    /// `isOpen` says whether the secret of a room that it creates admits any key.
+    init(
+        life: Life,
+        seed: UInt64,
+        port: UInt16,
+        clock: VirtualClock,
+        disk: SimulatedDisk?,
+        isOpen: Bool,
+        now: Instant
+    ) {
+        self.disk = disk
         let generator = SeededGenerator(seed: seed)
         var node = generator.stream("identity", UInt64(life.node))
         var own = generator.stream(
@@ -41,13 +70,14 @@ package final class EngineProcess: MeshProcess {
             dataPort: port
         )
         configuration.unixOrigin = Self.unixOrigin - clock.offset.components.seconds
+        configuration.createsOpenRooms = isOpen
+        if disk != nil { configuration.kind = .durable(store: 0) }
         engine = Engine(
             configuration: configuration,
             identity: Identity(from: &identitySecrets),
             secrets: SeededSecrets(seed: own.next()),
             now: now
         )
-        process = engine.process
     }
 
     package func handle(datagram: RawSpan, from sender: SocketAddress, now: Instant) {
@@ -79,10 +109,14 @@ package final class EngineProcess: MeshProcess {
         swap(&outlets.batch, &batch)
         var deadline: Instant?
         var commands: [Command] = []
+        while let (id, isStored) = disk?.finish(now: now) {
+            commands.append(.stored(id, isStored: isStored))
+        }
         repeat {
             for command in commands { handle(command: command, now: now) }
             deadline = engine.poll(now: now, into: &outlets)
             deadline = earliest(deadline, client?.poll(&outlets.events, of: engine, now: now))
+            for case .store(let write) in outlets.events { disk?.begin(write, now: now) }
             outlets.events.drain(into: &events)
             commands = client?.calls.takeCommands() ?? []
         } while !commands.isEmpty
@@ -90,7 +124,7 @@ package final class EngineProcess: MeshProcess {
         if client != nil {
             for entry in batch.entries { countTransfer(bytes: entry.byteCount) }
         }
-        return deadline
+        return earliest(deadline, disk?.deadline)
     }
 
     /// Excuses a full datagram's step and its acknowledgment's, while large payloads justify them.
@@ -116,6 +150,8 @@ package final class EngineProcess: MeshProcess {
     /// The room's state as this node has applied it.
     package var room: RoomState? { engine.room }
 
+    var roster: Roster? { engine.roster }
+
     /// The node's state in figures.
     package var status: EngineStatus { engine.status }
 
@@ -123,7 +159,14 @@ package final class EngineProcess: MeshProcess {
 
     package func observation(of life: Life, hashingState: Bool) -> Observation? {
         engine.inspectConsensus {
-            Observation($0, tag: process.tag, life: life, hashingState: hashingState)
+            var seen: Observation = Observation(
+                $0,
+                tag: process.tag,
+                life: life,
+                hashingState: hashingState
+            )
+            seen.voter = process.voter
+            return seen
         }
     }
 }

@@ -42,7 +42,10 @@ extension EngineRun {
             lastMerges[life] = (report.position, world.time)
             // A participation that had been taken out may live on the branch that was merged.
             lifecycle.replaceState(of: life)
-        case .inviteOpened(let request, _), .inviteRefused(let request, _), .left(let request):
+        case .audit(.removed(let key, _)): removals.note(key, at: life.node)
+        case .peer(let key, .connected): try removals.check(connection: key, at: life)
+        case .inviteOpened(let request, _), .inviteRefused(let request, _), .left(let request),
+            .removed(let request, _):
             answer(request, event)
         case .joined(let request): answer(request, event)
         case .joinFailed(let request, let why):
@@ -51,7 +54,7 @@ extension EngineRun {
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
         case .view, .inviteUsed, .inviteBurned, .messaging, .attachment,
-            .peer, .clock, .versionMismatch:
+            .peer, .clock, .versionMismatch, .store, .audit, .invitedBack:
             break
         }
     }
@@ -80,7 +83,8 @@ extension EngineRun {
             history.answer(request, .done, at: committed.position)
         }
         let position = committed.position
-        let holders = try acknowledged(position)
+        let isStored: Bool? = world.nodes[life.node].process?.inspect { $0.view?.isDurable == true }
+        let holders = try acknowledged(position, isStored: isStored == true)
         switch kind {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
         case .compareAndSet(let expected, let value):
@@ -158,7 +162,15 @@ extension EngineRun {
 
     private func note(_ phase: RoomPhase, _ life: Life) throws(Violation) {
         world.note("room \(phase)", node: life.node)
-        guard case .left = phase else { return }
+        if let process = world.nodes[life.node].process { lives[process.process] = life }
+        guard case .left(let exit) = phase else { return }
+        if exit == .evicted {
+            guard outcasts.contains(life.node) else {
+                throw Violation(Removals.invariant, "\(life) was evicted, though nobody removed it")
+            }
+            records[life.node] = nil
+            leavers.insert(life.node)
+        }
         forgetRequests(of: life)
         lifecycle.forget(life)
     }

@@ -13,7 +13,7 @@ extension EngineRun {
         try perform(.createRoom(create, name: "room", policy: policy), on: founder)
         try wait("a room is created within 1 s", .seconds(1)) { answers[create] != nil }
         try wait("the room's record comes within 1 s", .seconds(1)) { records[founder] != nil }
-        let usesCodes = draw.happens(0.5)
+
         for index in 0..<swarm.nodes where index != founder {
             if usesCodes {
                 try joinByCode(index, of: founder)

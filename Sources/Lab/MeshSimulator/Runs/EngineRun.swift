@@ -34,6 +34,13 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var visitors: Set<Int> = []
     let clients: ClientRecords
     var lifecycle = ParticipantLifecycle()
+    var removals: Removals = Removals()
+    /// The key of each node that has run.
+    var keys: [Int: NodeID] = [:]
+    /// The nodes that a member has begun to remove.
+    var outcasts: Set<Int> = []
+    /// Whether the nodes enter by invitation, or else by a copy of the founder's record.
+    let usesCodes: Bool
     var conflicts: ListedConflicts = ListedConflicts()
     /// The newest merge that each life has applied.
     var lastMerges: [Life: (position: Position, time: Instant)] = [:]
@@ -48,6 +55,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         var stream = SeededGenerator(seed: options.seed).stream("run.session")
         session = SessionID((0..<16).map { _ in UInt8(truncatingIfNeeded: stream.next()) }) ?? .zero
         clients = ClientRecords(seed: options.seed)
+        usesCodes = stream.happens(0.5)
         super.init(options, observer: observer)
     }
 
@@ -61,9 +69,11 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             seed: options.seed,
             port: node.address.port,
             clock: node.clock,
+            disk: disks[life.node],
+            isOpen: !usesCodes,
             now: now
         )
-        lives[process.process] = life
+        (lives[process.process], keys[life.node]) = (life, process.process.nodeID)
         process.client = SimulatedClient(
             life,
             node: process.process.nodeID,
@@ -92,10 +102,27 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     }
 
     override func rejoin(_ index: Int) throws(Violation) {
-        leavers.remove(index)
         joining[index] = nil
         guard let record = records[index] else { return }
-        try perform(.resumeRoom(takeRequest(index, .control), record), on: index)
+        leavers.remove(index)
+        let state: RecoveredState?
+        do {
+            state = try RecoveredState(room: disks[index]?.contents ?? StoredState())
+        } catch {
+            throw Violation(
+                "a disk holds a whole state",
+                "\(life(index)) cannot read its own: \(error)"
+            )
+        }
+        try perform(.resumeRoom(takeRequest(index, .control), record, state: state), on: index)
+    }
+
+    override func remove(_ index: Int, by author: Int) throws(Violation) {
+        guard let key = keys[index], world.nodes[author].process != nil,
+            !world.nodes[author].isPaused
+        else { return }
+        outcasts.insert(index)
+        try perform(.remove(takeRequest(author, .control), key), on: author)
     }
 
     override func adoptPrimary(_ index: Int) throws(Violation) {
@@ -178,6 +205,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         report.figures.reliable = clients.ledger.readCount
         report.figures.fast = clients.fast.deliveredCount
         try clients.ledger.finish()
+        try removals.finish(
+            world.nodes.compactMap { node in node.process?.roster.map { (life(node.index), $0) } }
+        )
         for node in world.nodes {
             guard let list = node.process?.room?.conflicts else { continue }
             try conflicts.finish(list, at: life(node.index))

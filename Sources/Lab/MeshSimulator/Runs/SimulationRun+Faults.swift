@@ -24,6 +24,9 @@ extension SimulationRun {
         case .flood(let node, let count, let isReplay):
             world.flood(node, count: count, isReplay: isReplay)
         case .firewall(let node, let isOn): world.nodes[node].firewall = isOn ? Firewall() : nil
+        case .diskLatency(let node, let time): disks[node]?.latency = time
+        case .diskFull(let node, let isFull): disks[node]?.isFull = isFull
+        case .remove(let node, let author): try remove(node, by: author)
         case .multihome(let node): try check(world.addAddress(node))
         case .crash, .restart, .pause, .leave, .crashBeforeSending, .slow, .jump, .sleep, .move,
             .clone, .endClone:

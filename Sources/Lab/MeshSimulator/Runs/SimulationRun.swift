@@ -49,8 +49,13 @@ package class SimulationRun<Process: MeshProcess> {
     /// What each node's process showed last: what did not change needs no check.
     private var lastMarks: [(incarnation: UInt32, marks: ConsensusMarks)?] = []
     private var epochsSeen: Set<Epoch> = []
+    private var durableViews: Set<Epoch> = []
+    /// Holds every write of a view with disks, as long as all nodes with disks come back.
+    private static var allDisks: Life { Life(node: -1, incarnation: 0) }
     /// The second machine of each node whose identity appeared twice.
     var clones: [Int: Int] = [:]
+    /// The disk of each node that has one.
+    let disks: [Int: SimulatedDisk]
     /// When a leader crashed, and of which epoch, until a write is accepted by the next.
     private(set) var leaderCrash: (time: Instant, epoch: Epoch)?
 
@@ -80,9 +85,11 @@ package class SimulationRun<Process: MeshProcess> {
         let generator = SeededGenerator(seed: options.seed)
         chance = generator.stream("run.workload")
         var heal = generator.stream("run.heal")
-        returns = options.script?.returns ?? heal.happens(0.5)
         policy = options.policy ?? Self.policy(generator.stream("run.policy"))
         swarm = Self.swarm(options)
+        // order: the list is an array
+        disks = Dictionary(swarm.disks.map { ($0, SimulatedDisk()) }) { $1 }
+        returns = options.script?.returns ?? (heal.happens(0.5) || !swarm.disks.isEmpty)
         world = World(seed: options.seed)
         world.trace.observer = observer
         agenda = Schedule(ties: generator.stream("run.ties"))
@@ -112,7 +119,7 @@ package class SimulationRun<Process: MeshProcess> {
             planted: options.planted,
             lines: played
         )
-        script.policy = policy
+        (script.policy, script.disks) = (policy, swarm.disks)
         report.script = script
         report.traceHash = world.trace.digest
         report.events = world.trace.count
@@ -152,6 +159,9 @@ package class SimulationRun<Process: MeshProcess> {
 
     /// Lets a person say that a component is the room from now on.
     func adoptPrimary(_ index: Int) throws(Violation) {}
+
+    /// Lets one member remove another.
+    func remove(_ index: Int, by author: Int) throws(Violation) {}
 
     /// Forgets what a life that is over waited for.
     func end(_ life: Life) {}
@@ -205,7 +215,7 @@ package class SimulationRun<Process: MeshProcess> {
         }
         guard let script = options.script else { return swarm }
         swarm.nodes = script.clocks.count
-        swarm.clocks = script.clocks
+        (swarm.clocks, swarm.disks) = (script.clocks, script.disks)
         swarm.safety = script.safety
         swarm.healed = script.healed
         swarm.script = []
@@ -281,6 +291,7 @@ package class SimulationRun<Process: MeshProcess> {
         world.faults.clear()
         world.drops = nil
         for node in world.nodes { node.firewall = nil }
+        for node in swarm.disks { disks[node]?.repair() }
         for index in world.nodes.indices { world.slow(index, cost: .zero) }
         if options.hasFaults { world.faults.setAll(swarm.healed) }
         // Nodes that are down come back in half of the runs; else they stay dead for ever.
@@ -365,9 +376,11 @@ package class SimulationRun<Process: MeshProcess> {
         let seen = observe(index, process, life)
         if let seen {
             if let view = seen.view, let before = seen.follows {
+                for (epoch, parent) in seen.earlier { history.branches.note(epoch, after: parent) }
                 history.branches.note(view.epoch, after: before)
             }
             holders.check(seen)
+            if let view = seen.view, view.isDurable { durableViews.insert(view.epoch) }
         }
         for event in step.events { try handle(event, of: life) }
         try Bounds().check(life, spins: world.nodes[index].spins)
@@ -420,18 +433,21 @@ package class SimulationRun<Process: MeshProcess> {
         )
     }
 
-    /// A write took effect; answers who holds it.
-    func acknowledged(_ position: Position) throws(Violation) -> [Life] {
+    /// A write took effect; answers who holds it. `isStored` if the writer's view has disks.
+    func acknowledged(_ position: Position, isStored: Bool = false) throws(Violation) -> [Life] {
         reads.acknowledge(position)
         try holders.acknowledge(position, history.branches)
         if let crash = leaderCrash, position.epoch > crash.epoch {
             report.figures.failovers.append(world.time - crash.time)
             leaderCrash = nil
         }
-        return world.nodes.filter { node in
-            guard let head = node.process?.head else { return false }
-            return head.epoch == position.epoch && head.index >= position.index
-        }.map { life($0.index) }
+        let stored: [Life] =
+            isStored && durableViews.contains(position.epoch) ? [Self.allDisks] : []
+        return stored
+            + world.nodes.filter { node in
+                guard let head = node.process?.head else { return false }
+                return head.epoch == position.epoch && head.index >= position.index
+            }.map { life($0.index) }
     }
 
     /// A branch was merged: what its commands lost is said, and only that may be missing at the end.
@@ -473,6 +489,7 @@ package class SimulationRun<Process: MeshProcess> {
     func start(_ index: Int) throws(Violation) {
         let node = world.nodes[index]
         let life = Life(node: index, incarnation: node.incarnation + 1)
+        disks[index]?.losePower()
         let process = makeProcess(life, now: node.clock.local(world.time))
         try check(world.start(process, on: index))
     }
@@ -502,6 +519,9 @@ package class SimulationRun<Process: MeshProcess> {
 
     /// Whether this life runs and has not left for good.
     func isAlive(_ life: Life) -> Bool {
+        guard life != Self.allDisks else {
+            return swarm.disks.allSatisfy { isAlive(self.life($0)) }
+        }
         guard let process = world.nodes[life.node].process, self.life(life.node) == life else {
             return false
         }

@@ -168,7 +168,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             told[life.node].append((world.time, "discarded"))
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
             .messaging, .attachment, .peer,
-            .clock, .versionMismatch:
+            .clock, .versionMismatch, .store, .audit, .invitedBack, .removed:
             break
         }
     }

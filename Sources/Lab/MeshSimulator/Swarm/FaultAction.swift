@@ -49,6 +49,12 @@ package enum FaultAction: Hashable, Sendable {
     case clone(Int)
     /// The second machine is gone.
     case endClone(Int)
+    /// Each write to a node's disk takes so long.
+    case diskLatency(Int, Duration)
+    /// A node's disk refuses writes; or that ends.
+    case diskFull(Int, Bool)
+    /// One member removes another from the room.
+    case remove(Int, by: Int)
 }
 
 extension FaultAction: CustomStringConvertible {
@@ -93,6 +99,9 @@ extension FaultAction: CustomStringConvertible {
         case .firewall(let node, let isOn): "\(isOn ? "firewall" : "unfirewall") n\(node)"
         case .clone(let node): "clone n\(node)"
         case .endClone(let node): "unclone n\(node)"
+        case .diskLatency(let node, let time): "disk n\(node) \(FaultUnits.text(time))"
+        case .diskFull(let node, let isFull): "\(isFull ? "fill" : "unfill") n\(node)"
+        case .remove(let node, let author): "remove n\(author)->n\(node)"
         }
     }
 

@@ -38,6 +38,7 @@ extension RunScript {
             healed.isPerfect ? "healed" : "healed \(healed)", "returns \(returns ? "yes" : "no")",
         ]
         if policy != .available { lines.append("policy \(policy)") }
+        if !disks.isEmpty { lines.append("disks " + disks.map { "n\($0)" }.joined(separator: " ")) }
         if let planted { lines.append("planted \(planted.rawValue)") }
         for (node, clock) in clocks.enumerated() {
             let offset = FaultUnits.text(clock.offset)
@@ -107,13 +108,14 @@ extension RunScript {
     }
 
     private var namesItsNodes: Bool {
-        lines.allSatisfy { line in
-            switch line {
-            case .work(_, let node, _, _): clocks.indices.contains(node)
-            case .fault(let fault):
-                fault.action.renamed { clocks.indices.contains($0) ? $0 : nil } == fault.action
+        disks.allSatisfy(clocks.indices.contains)
+            && lines.allSatisfy { line in
+                switch line {
+                case .work(_, let node, _, _): clocks.indices.contains(node)
+                case .fault(let fault):
+                    fault.action.renamed { clocks.indices.contains($0) ? $0 : nil } == fault.action
+                }
             }
-        }
     }
 
     private mutating func read(_ words: [String], remark: String) throws {
@@ -128,6 +130,8 @@ extension RunScript {
                 )
             }
             policy = named
+        case "disks":
+            disks = try rest.map { try Self.value([$0], { Self.node($0) }, "a node") }
         case "planted":
             planted = try Self.value(rest, PlantedBug.init(rawValue:), "the name of a planted bug")
         case "returns":
@@ -272,6 +276,12 @@ extension FaultAction {
         case "multihome": return .multihome(try node(words, count: 2))
         case "firewall": return .firewall(try node(words, count: 2), true)
         case "unfirewall": return .firewall(try node(words, count: 2), false)
+        case "disk": return .diskLatency(try node(words, count: 3), try duration(words))
+        case "fill": return .diskFull(try node(words, count: 2), true)
+        case "unfill": return .diskFull(try node(words, count: 2), false)
+        case "remove" where rest.count == 1:
+            guard let cut = cut(rest[0]) else { throw trouble(words) }
+            return .remove(cut.to, by: cut.from)
         case "clone": return .clone(try node(words, count: 2))
         case "unclone": return .endClone(try node(words, count: 2))
         default: throw trouble(words)

@@ -26,6 +26,8 @@ package struct RunScript: Hashable, Sendable {
     package var layer: SimulatedLayer
     /// The rule that the room follows.
     package var policy = PartitionPolicy.available
+    /// The nodes that have disks.
+    package var disks: [Int] = []
     /// The seed that the networks' and the workload's chance is drawn from.
     package var seed: UInt64
     /// The nodes' clocks, one for each node.
@@ -87,6 +89,7 @@ extension RunScript {
         }
         var script = self
         script.clocks.remove(at: gone)
+        script.disks = disks.compactMap(renamed)
         script.lines = lines.compactMap { line in
             switch line {
             case .work(let time, let node, let ordinal, let remark):
@@ -124,6 +127,11 @@ extension FaultAction {
         case .firewall(let node, let isOn): return name(node).map { .firewall($0, isOn) }
         case .clone(let node): return name(node).map { .clone($0) }
         case .endClone(let node): return name(node).map { .endClone($0) }
+        case .diskLatency(let node, let time): return name(node).map { .diskLatency($0, time) }
+        case .diskFull(let node, let isFull): return name(node).map { .diskFull($0, isFull) }
+        case .remove(let node, let author):
+            guard let node = name(node), let author = name(author) else { return nil }
+            return .remove(node, by: author)
         case .crash(let node): return name(node).map { .crash($0) }
         case .restart(let node): return name(node).map { .restart($0) }
         case .pause(let node, let length): return name(node).map { .pause($0, for: length) }

@@ -18,6 +18,8 @@ package struct Swarm: Sendable {
         case longLinks, slowLinks
         // These and `move` are drawn for a ``Shape/hosts`` run.
         case multihoming, firewall
+        // So are these; the last two need the first.
+        case removal, disks, diskFaults, powerCut
     }
 
     /// How large a run is, and which classes of faults it may have.
@@ -65,6 +67,8 @@ package struct Swarm: Sendable {
     package var clocks: [VirtualClock]
     /// The node that never crashes, so that the room outlives the run.
     package var anchor: Int
+    /// The nodes that have disks.
+    package var disks: [Int] = []
 
     /// Draws the faults of `seed`; `nodes` and `duration` are drawn too unless they are given.
     ///
@@ -89,13 +93,17 @@ package struct Swarm: Sendable {
         self.nodes = count
         anchor = Int(shape.next() % UInt64(count))
         let rare: [Class] = [.longLinks, .slowLinks]
-        let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall] : []
+        let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal] : []
+        let ofDisks: [Class] = [.disks, .diskFaults, .powerCut]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + [.multihoming, .firewall]).contains($0)
+            !(Self.wideClasses + rare + ofDisks + [.multihoming, .firewall, .removal]).contains($0)
                 && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
         classes += ofHosts.filter { generator.mixed("swarm.\($0)") < 25 }
+        if hasHosts, generator.mixed("swarm.disks") < 50 {
+            classes += ofDisks.filter { $0 == .disks || generator.mixed("swarm.\($0)") < 60 }
+        }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
         safety = start...(start + length)
@@ -110,10 +118,13 @@ package struct Swarm: Sendable {
         var clocks = generator.stream("swarm.clocks")
         self.clocks = (0..<count).map { _ in Self.clock(classes, &clocks) }
         script = []
+        if has(.disks) {
+            disks = (0..<count).filter { $0 == anchor || generator.mixed("swarm.disk\($0)") < 80 }
+        }
         var script = [PlannedFault(time: start, action: .conditions(conditions))]
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
-            Self.ailments, Self.clocks, Self.identities, Self.hosts,
+            Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
         ] {
             script += part(self, generator)
         }
@@ -158,7 +169,7 @@ package struct Swarm: Sendable {
             case .partition, .oneWay, .flapping, .crash, .pause, .clock, .asymmetry: break
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
-            case .multihoming, .firewall: break
+            case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut: break
             }
         }
         return conditions

@@ -1,0 +1,70 @@
+import CSQLite
+import Foundation
+import Huddle
+
+/// One open SQLite database, whose pointers never leave it and end with it.
+@safe
+final class SQLiteConnection {
+    let path: String
+    private var handle: OpaquePointer?
+    private var statements: [String: OpaquePointer] = unsafe [:]
+
+    /// Opens an existing file.
+    init(path: String) throws(DatabaseError) {
+        self.path = path
+        try check(unsafe sqlite3_open_v2(path, &handle, SQLITE_OPEN_READWRITE, nil))
+    }
+
+    deinit {
+        while let statement = unsafe statements.popFirst()?.value {
+            unsafe sqlite3_finalize(statement)
+        }
+        unsafe sqlite3_close(handle)
+    }
+
+    /// Runs one statement with `number` as ?1 and `blob` as ?2, and returns the first column.
+    @discardableResult
+    func run(
+        _ sql: String,
+        _ number: Int? = nil,
+        _ blob: [UInt8]? = nil
+    ) throws(DatabaseError) -> [[UInt8]] {
+        var statement: OpaquePointer? = unsafe statements[sql]
+        if unsafe statement == nil {
+            try check(unsafe sqlite3_prepare_v2(handle, sql, -1, &statement, nil))
+            unsafe statements[sql] = statement
+        }
+        defer {
+            unsafe sqlite3_reset(statement)
+            unsafe sqlite3_clear_bindings(statement)
+        }
+        if let number { try check(unsafe sqlite3_bind_int64(statement, 1, Int64(number))) }
+        if let blob { try check(unsafe huddle_bind_blob(statement, 2, blob, Int32(blob.count))) }
+        var rows: [[UInt8]] = []
+        while true {
+            let code: Int32 = unsafe sqlite3_step(statement)
+            guard code == SQLITE_ROW else {
+                try check(code == SQLITE_DONE ? SQLITE_OK : code)
+                return rows
+            }
+            let start: UnsafeRawPointer? = unsafe sqlite3_column_blob(statement, 0)
+            let count: Int = Int(unsafe sqlite3_column_bytes(statement, 0))
+            rows.append(unsafe Array(UnsafeRawBufferPointer(start: start, count: count)))
+        }
+    }
+
+    private func check(_ code: Int32) throws(DatabaseError) {
+        switch code {
+        case SQLITE_OK: return
+        // The statements are fixed, so they fail to compile only if a table is missing.
+        case SQLITE_CORRUPT, SQLITE_NOTADB, SQLITE_ERROR: throw .damaged(path: path)
+        default:
+            var message: String = unsafe String(cString: sqlite3_errstr(code))
+            let number: Int32 = unsafe sqlite3_system_errno(handle)
+            if code == SQLITE_IOERR || code == SQLITE_CANTOPEN, number != 0 {
+                message += " (\(unsafe String(cString: strerror(number))))"
+            }
+            throw .system(path: path, message: message)
+        }
+    }
+}

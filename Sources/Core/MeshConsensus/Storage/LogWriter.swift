@@ -1,0 +1,119 @@
+import MeshWire
+
+/// Keeps a durable process's disk up to date with its log and its promise.
+///
+/// One write is in flight at a time, and the next takes all that changed meanwhile (group commit).
+struct LogWriter: Sendable {
+    /// The contents of the disk as of one write.
+    private struct Mark: Equatable, Sendable {
+        var head: UInt64 = 0
+        var headHash: Digest = .zero
+        var promised: Epoch = .zero
+        var isViewCommitted: Bool = false
+        var pendingBranch: Position?
+    }
+
+    /// The entries that are written before the next snapshot, unless the last one was larger.
+    private static let snapshotSpacing: Int = 256 << 10
+    private static let retryInterval: Duration = .milliseconds(250)
+
+    /// When to try again; `nil` unless the last write failed.
+    private(set) var retryAt: Instant?
+    private var synced: Mark = Mark()
+    private var inFlight: (id: UInt64, mark: Mark, start: Instant)?
+    /// The index of the stored snapshot, and the chain's hashes from there on; empty if unknown.
+    private var base: UInt64 = 0
+    private var hashes: [Digest] = []
+    private var snapshots: Digest = .zero
+    private var bytesUntilSnapshot: Int = 0
+    private var slowest: (time: Duration, expiry: Instant) = (.zero, .zero)
+
+    var storedPromise: Epoch { synced.promised }
+
+    init() {}
+
+    init(_ state: RecoveredState) {
+        synced = Mark(
+            head: state.log.head,
+            headHash: state.log.headHash,
+            promised: state.header.promised
+        )
+        base = state.log.base.index
+        hashes = [state.log.baseHash] + state.log.entries.map(\.hash)
+        snapshots = state.header.snapshots
+        bytesUntilSnapshot = max(Self.snapshotSpacing, state.snapshotBytes) - state.log.byteCount
+    }
+
+    /// The index up to which `log` is known to be on disk.
+    func storedHead(of log: Log) -> UInt64 {
+        log.holds(synced.head, synced.headHash) ? synced.head : 0
+    }
+
+    /// How long a write has recently taken; zero for a fast disk.
+    func delay(now: Instant) -> Duration {
+        let delay: Duration = max(
+            now < slowest.expiry ? slowest.time : .zero,
+            inFlight.map { now - $0.start } ?? .zero
+        )
+        return delay < .milliseconds(32) ? .zero : min(delay, .seconds(4))
+    }
+
+    /// Returns the next write, if one is due; `replicas` ends with the applied state.
+    mutating func nextWrite(
+        _ header: StorageHeader,
+        log: Log,
+        isViewCommitted: Bool,
+        replicas: () -> [Replica],
+        digest: ([UInt8]) -> Digest,
+        now: Instant
+    ) -> StorageWrite? {
+        let mark: Mark = Mark(
+            head: log.head,
+            headHash: log.headHash,
+            promised: header.promised,
+            isViewCommitted: isViewCommitted,
+            pendingBranch: header.pendingBranch?.head
+        )
+        guard inFlight == nil, retryAt.map({ $0 <= now }) ?? (mark != synced) else { return nil }
+        if storedHead(of: log) == 0 { (synced.head, synced.headHash) = (0, .zero) }
+        while let last = hashes.last, !log.holds(base + UInt64(hashes.count - 1), last) {
+            hashes.removeLast()
+        }
+        var write: StorageWrite = StorageWrite(id: 0, header: [], keptEntries: 0, entries: [])
+        if hashes.isEmpty || bytesUntilSnapshot < 0, case let all = replicas(), let last = all.last
+        {
+            write.snapshots = all.map { $0.snapshot(genesis: header.genesis) }
+            let bytes: [UInt8] = Array((write.snapshots ?? []).joined())
+            (base, hashes, snapshots) = (last.applied.index, [last.appliedHash], digest(bytes))
+            bytesUntilSnapshot = max(Self.snapshotSpacing, bytes.count)
+        }
+        write.keptEntries = hashes.count - 1
+        while let entry = log[base + UInt64(hashes.count)] {
+            write.entries.append(entry.bytes)
+            hashes.append(entry.hash)
+            if write.snapshots == nil { bytesUntilSnapshot -= entry.bytes.count }
+        }
+        var header: StorageHeader = header
+        header.snapshots = snapshots
+        write.header = header.encoded(digest: digest)
+        write.id = SipHash.hash(write.header.suffix(32))
+        inFlight = (write.id, mark, now)
+        return write
+    }
+
+    /// When ``nextWrite(_:log:isViewCommitted:replicas:digest:now:)`` repeats a failed write.
+    var deadline: Instant? { inFlight == nil ? retryAt : nil }
+
+    /// Returns `false` if the write is not the one in flight.
+    mutating func finish(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
+        guard let (expected, mark, start) = inFlight, expected == id else { return false }
+        inFlight = nil
+        if now - start >= slowest.time || now >= slowest.expiry {
+            slowest = (now - start, now + .seconds(5) + (now - start) * 20)
+        }
+        retryAt = isStored ? nil : now + Self.retryInterval
+        // After a failure the disk's contents are uncertain, so the retry replaces all of them.
+        if isStored { synced = mark } else { hashes = [] }
+        return true
+    }
+}

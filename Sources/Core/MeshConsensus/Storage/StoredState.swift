@@ -1,0 +1,126 @@
+package import MeshWire
+
+/// The contents of a process's disk, as opaque records.
+package struct StoredState: Hashable, Sendable {
+    /// The promise, the commit index and the checksums; empty in a new store.
+    package var header: [UInt8] = []
+    /// The bases of possible merges, and last the state that ``entries`` continue.
+    package var snapshots: [[UInt8]] = []
+    package var entries: [[UInt8]] = []
+
+    package init() {}
+
+    package mutating func apply(_ write: StorageWrite) {
+        header = write.header
+        snapshots = write.snapshots ?? snapshots
+        entries = entries.prefix(write.keptEntries) + write.entries
+    }
+}
+
+/// One transaction on a ``StoredState``; it must be atomic, and synced before it is reported done.
+package struct StorageWrite: Sendable {
+    package var id: UInt64
+    package var header: [UInt8]
+    /// Replaces all snapshots, unless it is `nil`.
+    package var snapshots: [[UInt8]]?
+    /// How many stored entries stay; ``entries`` replace the rest.
+    package var keptEntries: Int
+    package var entries: [[UInt8]]
+}
+
+/// The header record of a ``StoredState``.
+///
+/// ```
+/// version u8 (1) · incarnation u64 · policy · genesis 32 · promised 16 · commit u64 · head hash 32
+/// digest of the snapshots 32 · pending branch blob · digest of all the above 32
+/// ```
+struct StorageHeader: Sendable {
+    var incarnation: UInt64
+    var policy: PartitionPolicy
+    var genesis: Digest
+    var promised: Epoch
+    var commit: UInt64
+    var headHash: Digest
+    var snapshots: Digest = .zero
+    var pendingBranch: Message.Branch?
+
+    func encoded(digest: ([UInt8]) -> Digest) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 192)
+        writer.write(UInt8(1))
+        writer.write(incarnation)
+        policy.encode(into: &writer)
+        writer.write(genesis)
+        writer.write(promised)
+        writer.write(commit)
+        writer.write(headHash)
+        writer.write(snapshots)
+        let blank: MessageHeader = MessageHeader(sender: 0, receiver: 0, epoch: .zero, roomTag: 0)
+        writer.writeBlob(pendingBranch.map { Message.branch($0).encoded(blank) } ?? [])
+        writer.write(digest(writer.bytes))
+        return writer.bytes
+    }
+}
+
+extension StorageHeader {
+    init(decoding bytes: [UInt8], digest: ([UInt8]) -> Digest) throws(WireError) {
+        let body: [UInt8] = bytes.dropLast(32)
+        guard digest(body).bytes == bytes.suffix(32) else { throw .invalid(at: body.count) }
+        var reader: ByteReader = ByteReader(body.raw)
+        let version: UInt8 = try reader.read()
+        guard version == 1 else { throw .unknownType(version, at: 0) }
+        incarnation = try reader.read()
+        policy = try PartitionPolicy(reading: &reader)
+        genesis = try reader.read()
+        promised = try reader.readEpoch()
+        commit = try reader.read()
+        headHash = try reader.read()
+        snapshots = try reader.read()
+        let branch: [UInt8] = try reader.readBlob(limit: body.count)
+        if !branch.isEmpty, case .branch(let pending) = try Message.decode(branch.raw).1 {
+            pendingBranch = pending
+        }
+        try reader.finish()
+    }
+}
+
+/// A ``StoredState`` that was decoded and found intact.
+package struct RecoveredState: Sendable {
+    let header: StorageHeader
+    let checkpoints: [Replica]
+    let replica: Replica
+    let log: Log
+    let snapshotBytes: Int
+
+    /// The kind that the recovering process must have, so that it inherits the stored vote.
+    package var kind: ProcessKind { ProcessKind(incarnation: header.incarnation) }
+
+    /// Throws if any record is damaged or missing; `machine` is pristine.
+    package init(
+        _ stored: StoredState,
+        machine: any StateMachine,
+        digest: ([UInt8]) -> Digest
+    ) throws(WireError) {
+        let header: StorageHeader = try StorageHeader(decoding: stored.header, digest: digest)
+        guard digest(Array(stored.snapshots.joined())) == header.snapshots else {
+            throw .invalid(at: 0)
+        }
+        var replicas: [Replica] = []
+        for bytes in stored.snapshots {
+            replicas.append(
+                try Replica(restoring: bytes, machine: machine, genesis: header.genesis)
+            )
+        }
+        guard let replica = replicas.popLast() else { throw .truncated(at: 0) }
+        var log: Log = Log(base: replica.applied, hash: replica.appliedHash)
+        for bytes in stored.entries {
+            let entry: Entry = try Entry(decoding: bytes)
+            guard log.accepts(entry) else { throw .invalid(at: 0) }
+            log.append(entry, digest: digest)
+        }
+        guard log.headHash == header.headHash, header.commit <= log.head else {
+            throw .invalid(at: 0)
+        }
+        (self.header, checkpoints, self.replica, self.log) = (header, replicas, replica, log)
+        snapshotBytes = stored.snapshots.reduce(0) { $0 + $1.count }
+    }
+}

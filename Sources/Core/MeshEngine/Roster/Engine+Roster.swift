@@ -1,0 +1,142 @@
+import MeshConsensus
+import MeshCrypto
+import MeshMessaging
+import MeshSession
+import MeshTransport
+import MeshWire
+
+/// A removal that waits for its target to leave, because the room has no quorum without it.
+struct Dismissal: Sendable {
+    let request: RequestID
+    let target: NodeID
+    let removal: RosterUpdate
+    let deadline: Instant
+}
+
+// Admits and removes members, and applies the roster to connections and views.
+extension Engine {
+    private var peers: [NodeID] { links.map(\.process.nodeID) }
+
+    /// Certifies a guest that has used an invitation.
+    mutating func admit(_ guest: NodeID, slot: UInt8, now: Instant) {
+        guard var next = roster else { return }
+        let kind: Certificate.Kind =
+            endpoint.kind(of: guest) != .temporary
+            ? .member : programSlots.contains(slot) ? .program : .guest
+        guard let certificate = next.admit(guest, as: kind, by: identity) else { return }
+        setRoster(next, now: now)
+        let update: [UInt8] = [RosterExchange.updateType] + next.update(with: [certificate]).encoded
+        RosterExchange.send(update, to: peers, endpoint: &endpoint, now: now)
+        recordAddresses()
+    }
+
+    mutating func sendRoster(to peers: [NodeID], now: Instant) {
+        guard let roster else { return }
+        let update: [UInt8] = [RosterExchange.updateType] + roster.encoded
+        RosterExchange.send(update, to: peers, endpoint: &endpoint, now: now)
+    }
+
+    mutating func receiveRoster(_ bytes: [UInt8], from peer: NodeID, now: Instant) {
+        guard let link = link(peer) else { return }
+        if bytes == [RosterExchange.dismissalType] {
+            guard membership.record != nil else { return }
+            isDismissed = true
+            consensus?.leave(now: now)
+            return
+        }
+        guard let update = try? RosterUpdate(decoding: bytes.raw.extracting(1...)) else { return }
+        if case .searching(var attempt) = membership {
+            // It has overtaken the grant.
+            attempt.earlyRoster = bytes
+            membership = .searching(attempt)
+        }
+        guard membership.record?.secret.room == update.secret.room else { return }
+        let isFirst: Bool = roster == nil
+        var next: Roster = roster ?? Roster(update)
+        guard !isFirst || next.isOpen || next.members.contains(process.nodeID) else { return }
+        next.merge(update)
+        setRoster(next, now: now)
+        rosterExchange.note(update, from: peer, roster: next)
+        if isFirst { joinView(via: link.process, now: now) }
+    }
+
+    mutating func remove(_ target: NodeID, request: RequestID, now: Instant) {
+        guard case .member = membership, let roster, dismissal == nil, target != process.nodeID,
+            roster.members.contains(target) || roster.revoked.contains(target) || roster.isOpen
+        else { return events.append(.removed(request, isDone: false)) }
+        let isNeeded: Bool =
+            view.map { view in
+                view.voters.count <= 2
+                    && view.members.contains {
+                        $0.process.nodeID == target && view.isVoter($0.process)
+                    }
+            } ?? false
+        let wait: Duration =
+            .milliseconds(1500) + (endpoint.roundTripTimeout(to: target) ?? .zero) * 4
+        dismissal = Dismissal(
+            request: request,
+            target: target,
+            removal: roster.removal(of: target, by: process.nodeID),
+            deadline: isNeeded ? now + wait : now
+        )
+        if isNeeded {
+            let request: [UInt8] = [RosterExchange.dismissalType]
+            RosterExchange.send(request, to: [target], endpoint: &endpoint, now: now)
+        }
+        advanceDismissal(now: now)
+    }
+
+    mutating func advanceDismissal(now: Instant) {
+        guard let due = dismissal, due.deadline <= now || link(due.target) == nil, var next = roster
+        else { return }
+        dismissal = nil
+        next.merge(due.removal)
+        setRoster(next, now: now)
+        events.append(.removed(due.request, isDone: next.revoked.contains(due.target)))
+    }
+
+    /// Takes a changed roster: rotates the secret, ends the connections of removed keys, tells the rest.
+    mutating func setRoster(_ new: Roster, now: Instant) {
+        var next: Roster = new
+        next.rotateIfDue(using: &secrets)
+        next.prune(keeping: Set(observer.seen.members.map(\.process.nodeID)))
+        let former: Roster? = exchange(&roster, with: next)
+        guard next.digest != former?.digest else { return }
+        let isRotated: Bool = next.secret.generation != next.firstSecret.generation
+        endpoint.setRoom(next.secret, fallback: isRotated ? next.firstSecret : nil, now: now)
+        endpoint.setRoster(next.members, revoked: next.revoked, isOpen: next.isOpen, now: now)
+        upkeep.linksChanged(peers: links.count, now: now)
+        if former == nil { discovery.setRoom(next.firstSecret, now: now) }
+        guard
+            next.secret.generation != former?.secret.generation
+                || next.removalDigest != former?.removalDigest
+        else { return }
+        let keys: [Secret] = [next.secret.secret, next.firstSecret.secret]
+        if isLocked, !endpoint.lockSecrets() || !keys.allSatisfy({ $0.lockMemory() }) {
+            isLocked = false
+            events.append(.audit(.secretsNotLocked))
+        }
+        guard next.removalDigest != .zero else { return }
+        for removal in next.removals
+        where former?.removals.contains(where: { $0.target == removal.target }) == false {
+            events.append(.audit(.removed(removal.target.subject, by: removal.author)))
+        }
+        guard !next.revoked.contains(process.nodeID) else { return leftRoom(.evicted, now: now) }
+        for node in next.revoked.sorted() {
+            endpoint.close(node, reason: .evicted, now: now)
+            contacts.forget(node)
+        }
+        sendRoster(to: peers, now: now)
+        expelRevoked(now: now)
+        recordAddresses()
+    }
+
+    /// As leader, ends the participation of removed members without a grace period.
+    mutating func expelRevoked(now: Instant) {
+        guard let revoked = roster?.revoked, !revoked.isEmpty else { return }
+        let known: [ProcessID] = (view?.members.map(\.process) ?? []) + (consensus?.estranged ?? [])
+        for member in known where revoked.contains(member.nodeID) {
+            consensus?.expel(member, now: now)
+        }
+    }
+}

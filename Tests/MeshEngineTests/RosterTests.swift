@@ -1,0 +1,124 @@
+import MeshCrypto
+import MeshWire
+import TestSupport
+import Testing
+
+@testable import MeshEngine
+
+@Suite("The roster")
+struct RosterTests {
+    private let keys = (0..<80).map { Identity(seed: [UInt8](repeating: $0, count: 32).raw) }
+
+    /// A room of key 0, which has admitted keys 1 and 2.
+    private func room(isOpen: Bool = false) -> Roster {
+        var secrets = SeededSecrets(seed: 1)
+        var roster = Roster(
+            secret: RoomSecret(from: &secrets),
+            founder: isOpen ? nil : keys[0].nodeID
+        )
+        for key in keys.prefix(3) { roster.admit(key.nodeID, as: .member, by: keys[0]) }
+        return roster
+    }
+
+    private func members(_ roster: Roster) -> [Int] {
+        keys.indices.filter { roster.members.contains(keys[$0].nodeID) }
+    }
+
+    private func remove(_ index: Int, by author: Int, in roster: inout Roster) {
+        roster.merge(roster.removal(of: keys[index].nodeID, by: keys[author].nodeID))
+    }
+
+    @Test("a stranger cannot certify itself or forge a member's signature")
+    func stranger() {
+        var roster = room()
+        #expect(roster.admit(keys[5].nodeID, as: .member, by: keys[5]) == nil)
+        var copy = roster
+        var certificate = copy.admit(keys[5].nodeID, as: .member, by: keys[1])
+        certificate?.sign(as: keys[5], room: roster.secret.room)
+        roster.merge(roster.update(with: [certificate].compactMap(\.self)))
+        #expect(members(roster) == [0, 1, 2])
+    }
+
+    @Test("a removal takes programs and later admissions with it, but not earlier guests")
+    func removal() {
+        var roster = room()
+        roster.admit(keys[3].nodeID, as: .member, by: keys[1])
+        roster.admit(keys[4].nodeID, as: .program, by: keys[1])
+        roster.admit(keys[5].nodeID, as: .guest, by: keys[4])
+        var unaware = roster
+        remove(1, by: 0, in: &roster)
+        unaware.admit(keys[6].nodeID, as: .member, by: keys[1])
+        unaware.admit(keys[7].nodeID, as: .member, by: keys[6])
+        unaware.admit(keys[8].nodeID, as: .member, by: keys[3])
+        unaware.admit(keys[9].nodeID, as: .guest, by: keys[4])
+        roster.merge(unaware)
+        #expect(members(roster) == [0, 2, 3, 5, 8])
+    }
+
+    @Test("only an admission that knows of the removal brings a key back")
+    func readmission() {
+        var roster = room()
+        remove(1, by: 0, in: &roster)
+        #expect(roster.admit(keys[1].nodeID, as: .member, by: keys[1]) == nil)
+        roster.admit(keys[1].nodeID, as: .member, by: keys[2])
+        #expect(members(roster) == [0, 1, 2])
+        remove(1, by: 2, in: &roster)
+        #expect(members(roster) == [0, 2])
+    }
+
+    @Test("the first removal closes an open roster")
+    func open() {
+        var roster = room(isOpen: true)
+        roster.admit(keys[3].nodeID, as: .member, by: keys[3])
+        var unaware = roster
+        remove(1, by: 0, in: &roster)
+        unaware.admit(keys[4].nodeID, as: .member, by: keys[4])
+        #expect(members(unaware) == [0, 1, 2, 3, 4])
+        unaware.merge(roster)
+        #expect(members(unaware) == [0, 2, 3] && !unaware.isOpen)
+    }
+
+    @Test("old temporary keys are forgotten, unless they are in use")
+    func pruning() {
+        var roster = room()
+        for key in keys[3...] { roster.admit(key.nodeID, as: .program, by: keys[0]) }
+        roster.prune(keeping: [keys[4].nodeID])
+        #expect(members(roster) == [0, 1, 2, 4] + Array(16..<80))
+    }
+
+    @Test("copies that changed apart merge to the same roster in any order", arguments: 1...20)
+    func convergence(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        var secrets = SeededSecrets(seed: seed)
+        var copies = [room(), room(), room()]
+        for _ in 0..<30 {
+            let (side, other) = (Int(random.next() % 3), Int(random.next() % 3))
+            let (actor, subject) = (Int(random.next() % 6), Int(random.next() % 8))
+            switch random.next() % 6 {
+            case 0: remove(subject, by: actor, in: &copies[side])
+            case 1: copies[side].merge(copies[other])
+            default: copies[side].admit(keys[subject].nodeID, as: .member, by: keys[actor])
+            }
+            copies[side].rotateIfDue(using: &secrets)
+        }
+        let merged = try [[0, 1, 2], [2, 0, 1], [1, 2, 0]].map { order in
+            var roster = try Roster(decoding: copies[order[0]].encoded)
+            for index in order { roster.merge(copies[index]) }
+            return roster
+        }
+        #expect(Set(merged.map(\.digest)).count == 1 && Set(merged.map(\.members)).count == 1)
+    }
+
+    @Test("a damaged update admits nobody")
+    func damaged() {
+        var roster = room()
+        remove(1, by: 0, in: &roster)
+        var random = SeededGenerator(seed: 1)
+        for _ in 0..<2000 {
+            var (bytes, copy) = (roster.encoded, roster)
+            mutate(&bytes, using: &random)
+            if let update = try? RosterUpdate(decoding: bytes.raw) { copy.merge(update) }
+            #expect(copy.members.isSubset(of: roster.members))
+        }
+    }
+}
