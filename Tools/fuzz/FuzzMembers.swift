@@ -1,0 +1,49 @@
+// modules: MeshWire MeshCrypto MeshTransport MeshConsensus MeshTimeline MeshSession MeshContent MeshPlayback MeshMessaging MeshEngine MessageCoding
+//
+// The parsers of what a member sends after its handshake. The first byte chooses one.
+@testable import MeshConsensus
+import MeshContent
+import MeshCrypto
+import MeshEngine
+import MeshMessaging
+import MeshPlayback
+import MeshSession
+import MeshWire
+import MessageCoding
+
+private indirect enum Sample: Codable {
+    case text(String, Int8?)
+    case numbers([Double], [UInt32], Bool)
+    case table([String: Sample], [Int: [UInt8]])
+}
+
+private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
+    var reader: ByteReader = ByteReader(bytes.raw)
+    var room: RoomState = RoomState(digest: { Hash.digest(.participant, $0) })
+    switch choice % 16 {
+    case 0, 1: _ = Consensus<RoomState>.fault(in: bytes.raw)
+    case 2, 3:
+        try room.restore(from: bytes.raw)
+        precondition(room.snapshot() == bytes, "a state has one encoding")
+    case 4: room.merge(bytes, buried: [], at: .zero)
+    case 5: _ = try RoomCommand(type: UInt16(bytes.first ?? 0), payload: Array(bytes.dropFirst()))
+    case 6: _ = try CommandResult(decoding: bytes)
+    case 7: _ = (try Envelope(reading: &reader), try Acknowledgment(reading: &reader))
+    case 8: _ = try StreamHeader(decoding: bytes)
+    case 9: _ = try StateMessage(decoding: bytes)
+    case 10: _ = try ContentMessage(decoding: bytes)
+    case 11: _ = try ContentRecord(decoding: bytes)
+    case 12: _ = try Roster(decoding: bytes)
+    case 13: _ = (try? DirectoryMessage(reading: bytes.raw), try ClockMessage(reading: bytes.raw))
+    case 14: _ = try MessageDecoder().decode(Sample.self, from: bytes)
+    default: _ = try Replica(restoring: bytes, machine: room, genesis: .zero)
+    }
+}
+
+/// The entry point of libFuzzer.
+@_cdecl("LLVMFuzzerTestOneInput")
+public func fuzzMembers(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
+    let bytes: [UInt8] = unsafe Array(UnsafeBufferPointer(start: start, count: count))
+    try? parse(Array(bytes.dropFirst()), as: bytes.first ?? 0)
+    return 0
+}
