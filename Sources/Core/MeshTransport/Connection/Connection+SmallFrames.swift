@@ -17,8 +17,13 @@ extension Connection {
         into buffer: inout [UInt8],
         now: Instant
     ) {
-        guard spaces[space].acknowledgmentDue != nil else { return }
-        let ranges = spaces[space].received.ranges
+        var ranges = spaces[space].received.ranges[...]
+        if spaces[space].acknowledgmentDue == nil {
+            // Ranges are dropped once their ACK is acknowledged, which on an idle link takes a ping
+            // (RFC 9000 §13.2.4). The newest are left out, because they would give a late RTT sample.
+            guard isPingOwed, ranges.count > 5 else { return }
+            ranges.removeLast(2)
+        }
         guard let largest = ranges.last?.upperBound else { return }
         let waited = max(now - spaces[space].largestReceivedAt, .zero)
         // A range costs at most 16 bytes, and type, delay, count and first 25.
