@@ -356,7 +356,7 @@ extension ConsensusCore {
 
     mutating func unreachable(_ process: ProcessID, now time: Instant) {
         enter(time)
-        links.update(process.tag) { $0.isReachable = false }
+        links.update(process.tag) { ($0.isReachable, $0.diskDelay) = (false, .zero) }
         if view?.member(tag: process.tag) == nil { links[process.tag] = nil }
     }
 
@@ -416,6 +416,7 @@ extension ConsensusCore {
         promisedAt = max(promisedAt, time - .milliseconds(100))
         leaderHasQuorum = false
         attempt?.extend(now: time)
+        writer?.resume(now: time)
         talk = nil
         catchUp?.progressAt = time
         due = nil

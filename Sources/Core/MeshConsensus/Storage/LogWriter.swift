@@ -58,6 +58,9 @@ struct LogWriter: Sendable {
         return delay < .milliseconds(32) ? .zero : min(delay, .seconds(4))
     }
 
+    /// Keeps a pause of this process from counting as the disk's delay.
+    mutating func resume(now: Instant) { inFlight?.start = now }
+
     /// Returns the next write, if one is due; `replicas` ends with the applied state.
     mutating func nextWrite(
         _ header: StorageHeader,
