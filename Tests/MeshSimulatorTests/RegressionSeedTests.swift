@@ -15,6 +15,9 @@ struct RegressionSeedTests {
             ("a later view drops an uncommitted merge", .consensus, 44_571_836),
             ("a merged branch is longer than the log", .consensus, 62_279_226),
             ("a result's index lies beyond the log", .consensus, 62_279_348),
+            ("acknowledgments on idle links keep their old ranges", .engine, 50_130_304),
+            ("a pause counts as the delay of a disk", .engine, 20_195_746),
+            ("a node acknowledges and is evicted as it resumes", .engine, 50_131_743),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -67,7 +67,7 @@ import Testing
     @Test("a seed's trace hash is the same in every process and build")
     func golden() throws {
         let digest = try Self.stormy(seed: 7).trace.digest
-        #expect(digest == 5_632_185_720_871_488_303)
+        #expect(digest == 5_824_297_211_271_310_294)
     }
 
     @Test("a datagram to the discovery groups reaches everybody else, an answer only its asker")

@@ -329,18 +329,21 @@ package final class World<Process: SimulatedProcess> {
         node.waiting.append(stimulus)
     }
 
+    /// Handles one waiting stimulus in each step, so that checkers see every state in between.
     private func resume(_ node: SimulatedNode<Process>) -> Step {
-        node.isPaused = false
-        record(node.index, .resume)
-        let waiting = node.waiting
-        node.waiting.removeAll()
-        for stimulus in waiting {
-            switch stimulus {
+        if !node.waiting.isEmpty {
+            switch node.waiting.removeFirst() {
             case .datagram(let bytes, let path):
                 node.drive(datagram: bytes.raw, on: path, now: time)
             case .command(let command): node.drive(command: command, now: time)
             }
         }
+        guard node.waiting.isEmpty else {
+            plan(.resume(node.incarnation), for: node.index, at: time)
+            return settle(node)
+        }
+        node.isPaused = false
+        record(node.index, .resume)
         // A deadline that passed meanwhile is handled late, as by a real timer.
         if let armed = node.armed, armed <= time { node.driveTimer(now: time) }
         return settle(node)
