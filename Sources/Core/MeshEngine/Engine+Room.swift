@@ -54,36 +54,8 @@ extension Engine {
         setRoster(first, now: now)
     }
 
-    mutating func join(
-        _ target: JoinTarget,
-        at addresses: [SocketAddress],
-        stored: [RoomID],
-        request: RequestID,
-        now: Instant
-    ) {
-        guard isFree(request) else { return }
-        membership = .searching(
-            JoinAttempt(
-                request: request,
-                target: target,
-                deadline: now + configuration.joinTimeout,
-                stored: stored
-            )
-        )
-        events.append(.roomPhase(.connecting))
-        var hints: [SocketAddress] = addresses
-        switch target {
-        case .code(let code, let near):
-            endpoint.allowTries(of: code)
-            if let near { hints.append(near) }
-        case .link(let link): hints += link.addresses
-        }
-        for address in hints { dialInviter(at: address, beacon: nil, now: now) }
-        discovery.hurry(now: now)
-    }
-
     /// Whether there is no room yet; then a life begins in which one may be entered.
-    private mutating func isFree(_ request: RequestID, as kind: ProcessKind? = nil) -> Bool {
+    mutating func isFree(_ request: RequestID, as kind: ProcessKind? = nil) -> Bool {
         guard case .none = membership else {
             events.append(.joinFailed(request, .busy))
             return false
@@ -98,97 +70,6 @@ extension Engine {
             wasInRoom = false
         }
         return true
-    }
-
-    private mutating func dialInviter(
-        at address: SocketAddress,
-        beacon: InviteBeacon?,
-        now: Instant
-    ) {
-        guard case .searching(var attempt) = membership, !attempt.triedAddresses.contains(address),
-            attempt.triedAddresses.count < JoinAttempt.addressLimit
-        else { return }
-        let target: DialTarget
-        switch attempt.target {
-        case .code(let code, _):
-            if let beacon, beacon.slot != code.slot || beacon.mode != .code { return }
-            target = .code(code, inviteID: beacon?.invite, address: address)
-        case .link(let link):
-            if let beacon, !beacon.offersLink, beacon.mode != .link { return }
-            target = .link(link, address: address)
-        }
-        attempt.triedAddresses.append(address)
-        attempt.dials.append(endpoint.dial(target, isLimited: beacon != nil, now: now))
-        membership = .searching(attempt)
-    }
-
-    // MARK: Looking
-
-    /// The silence on a pair after which a beacon of its peer says that the pair is dead.
-    private static let deafness: Duration = .milliseconds(4500)
-
-    /// Follows what discovery heard.
-    mutating func follow(_ hint: DiscoveryHint, now: Instant) {
-        switch hint {
-        case .member(let address, let reference):
-            guard membership.record != nil else { return }
-            let known: NodeID? =
-                links.first { $0.reference == reference }?.process.nodeID
-                ?? knownNodes.first { discovery.reference(of: $0) == reference }
-            if let known, let index = links.firstIndex(where: { $0.process.nodeID == known }) {
-                (links[index].isDiscovered, links[index].reference) = (true, reference)
-                endpoint.addCandidate(address, for: known, now: now)
-                // It lives, and says nothing on its pair: its keys are gone. The endpoint shakes
-                // hands anew as soon as the silence is long enough to be sure.
-                if now - (endpoint.lastHeard(of: known) ?? now) > Self.deafness {
-                    endpoint.dial(
-                        .member(address: address, expected: known),
-                        isLimited: true,
-                        now: now
-                    )
-                }
-                return
-            }
-            let delay = known.map { patience(towards: $0) } ?? .zero
-            contacts.note(
-                address,
-                nodeID: known,
-                isMember: false,
-                isLimited: true,
-                delay: delay,
-                now: now
-            )
-        case .invite(let beacon, let address):
-            dialInviter(at: address, beacon: beacon, now: now)
-        }
-    }
-
-    mutating func dialFailed(_ dial: DialID, _ failure: JoinFailure, now: Instant) {
-        // A peer may know of this node's removal, but not yet of its later admission.
-        if failure == .refused(.evicted), roster?.wasReadmitted(process.nodeID) == false {
-            return leftRoom(.evicted, now: now)
-        }
-        guard case .searching(var attempt) = membership, attempt.dials.contains(dial) else {
-            return
-        }
-        attempt.dials.removeAll { $0 == dial }
-        switch failure {
-        case .unconfirmed, .triesSpent, .wrongPeer: attempt.failure = .unconfirmed
-        case .roomFull: attempt.failure = .roomFull
-        case .selfDialed: attempt.failure = .ownInvite
-        case .unreachable, .notFound:
-            if attempt.failure == .notFound, let address = attempt.triedAddresses.first,
-                attempt.target.isAddressed
-            {
-                attempt.failure = .unreachable(address)
-            }
-        case .refused, .noRoom, .tooManyDials: break
-        }
-        let isDecided = attempt.failure != .notFound && !attempt.failure.isUnreachable
-        if isDecided, attempt.dials.isEmpty {
-            attempt.deadline = min(attempt.deadline, now + JoinAttempt.patience)
-        }
-        membership = .searching(attempt)
     }
 
     /// Gives up or begins what is due.
@@ -243,39 +124,7 @@ extension Engine {
 
     // MARK: In
 
-    /// An inviter gave us the room's keys.
-    mutating func admitted(with secret: RoomSecret, by peer: NodeID, now: Instant) {
-        guard case .searching(let attempt) = membership, let link = link(peer) else { return }
-        for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
-        let record = RoomRecord(
-            secret: secret,
-            name: "",
-            addresses: endpoint.addresses(of: peer).prefix(1).map(\.self)
-        )
-        enter(record, now: now)
-        membership = .entering(
-            attempt.request,
-            record,
-            deadline: now + configuration.admissionTimeout
-        )
-        isReturning = attempt.stored.contains(secret.room)
-        if let early = attempt.earlyRoster {
-            receiveRoster(early, from: link.process.nodeID, now: now)
-        }
-    }
-
-    /// A guest has its roster, and asks to be taken into the view.
-    mutating func joinView(via inviter: ProcessID, now: Instant) {
-        guard isReturning, case .entering(let request, let record, _) = membership else {
-            consensus?.join(via: inviter, now: now)
-            return
-        }
-        let granted: RoomRecord = completed(record)
-        forgetRoom(now: now)
-        events += [.roomPhase(.none), .invitedBack(request, granted)]
-    }
-
-    private mutating func enter(_ record: RoomRecord, now: Instant) {
+    mutating func enter(_ record: RoomRecord, now: Instant) {
         (replacedAt, isDismissed) = (nil, false)
         endpoint.setRoom(record.secret, now: now)
         endpoint.setRoster([], isOpen: false, now: now)
@@ -327,65 +176,6 @@ extension Engine {
             seed: generator.next(),
             now: now
         )
-    }
-
-    mutating func connected(_ connection: PeerConnection, now: Instant) {
-        // An invitation admits nobody if the roster is full, or if a removal came in between.
-        if let roster, !roster.isOpen, !roster.members.contains(connection.peer),
-            link(connection.peer) == nil
-        {
-            return endpoint.close(connection.peer, reason: .roomFull, now: now)
-        }
-        let peer = ProcessID(
-            nodeID: connection.peer,
-            incarnation: connection.incarnation,
-            tag: Hash.processTag(connection.peer, incarnation: connection.incarnation)
-        )
-        links.removeAll { $0.process.nodeID == connection.peer }
-        let position = links.firstIndex { connection.peer < $0.process.nodeID } ?? links.endIndex
-        links.insert(Link(process: peer, heard: now), at: position)
-        messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)
-        attachments.connectionChanged(connection.peer, isConnected: true, now: now)
-        contacts.answered(connection.address, nodeID: connection.peer, now: now)
-        directory.connected(connection.peer, now: now)
-        consensus?.reachable(peer, now: now)
-        if connection.mode != .member || roster?.removalDigest != .zero {
-            sendRoster(to: [connection.peer], now: now)
-        }
-        if case .resuming = membership {
-            consensus?.join(via: peer, now: now)
-        } else if isRecovering {
-            consensus?.join(via: peer, now: now)
-        }
-        upkeep.linksChanged(peers: links.count, now: now)
-        events.append(.peer(connection.peer, .connected(connection.address)))
-    }
-
-    mutating func disconnected(
-        _ peer: NodeID,
-        incarnation: UInt64,
-        reason: DisconnectReason,
-        now: Instant
-    ) {
-        guard let link = link(peer), link.process.incarnation == incarnation else { return }
-        links.removeAll { $0.process == link.process }
-        rosterExchange.forget(peer)
-        consensus?.unreachable(link.process, now: now)
-        messaging.disconnected(
-            peer,
-            reason: reason == .closed(.leaving) ? .left : .peerLost,
-            endpoint: &endpoint
-        )
-        attachments.connectionChanged(peer, isConnected: false, now: now)
-        if case .closed(.leaving) = reason { contacts.forget(peer) }
-        if case .closed(.replaced) = reason {
-            replacedAt = now
-            events.append(.peer(peer, .replacedLocalNode))
-        }
-        upkeep.linksChanged(peers: links.count, now: now)
-        events.append(.peer(peer, .disconnected))
-        if reason == .closed(.evicted), roster != nil { return leftRoom(.evicted, now: now) }
-        advanceDismissal(now: now)
     }
 
     /// The view, its leader or this node's role changed.
@@ -493,7 +283,7 @@ extension Engine {
         }
     }
 
-    private mutating func forgetRoom(now: Instant) {
+    mutating func forgetRoom(now: Instant) {
         if let due = dismissal.take() { events.append(.removed(due.request, isDone: false)) }
         roster = nil
         for (request, isRead) in operations.abandon() {
@@ -515,22 +305,6 @@ extension Engine {
         upkeep = Upkeep()
         publish([], of: nil, now: now)
         reviewPlayback(now: now)
-    }
-}
-
-extension JoinTarget {
-    /// Whether every address that is tried was named by a person, or announced this very invitation.
-    var isAddressed: Bool {
-        switch self {
-        case .code: true
-        case .link(let link): !link.addresses.isEmpty
-        }
-    }
-}
-
-extension AdmissionFailure {
-    var isUnreachable: Bool {
-        if case .unreachable = self { true } else { false }
     }
 }
 
