@@ -1,5 +1,3 @@
-// modules: MeshWire
-//
 import MeshWire
 
 /// Frames: what is read can be written again, byte for byte, and nothing traps.

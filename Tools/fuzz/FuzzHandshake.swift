@@ -1,5 +1,3 @@
-// modules: MeshWire MeshCrypto
-//
 // Every parser of MeshCrypto, behind and before its checks; the first byte chooses. What parses must
 // encode to the same bytes again; nothing may trap or hang.
 import MeshCrypto

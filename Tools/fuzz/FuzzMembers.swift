@@ -1,5 +1,3 @@
-// modules: MeshWire MeshCrypto MeshTransport MeshConsensus MeshTimeline MeshSession MeshContent MeshPlayback MeshMessaging MeshEngine MessageCoding
-//
 // The parsers of what a member sends after its handshake. The first byte chooses one.
 @testable import MeshConsensus
 import MeshContent

@@ -1,5 +1,3 @@
-// modules: MeshWire MeshCrypto MeshTransport MeshConsensus MeshTimeline MeshSession MeshContent MeshPlayback MeshMessaging MeshEngine MeshFaults MeshSimulator
-//
 // The parsers of what people type or save.
 import MeshCrypto
 import MeshFaults
