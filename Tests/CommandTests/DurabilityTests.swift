@@ -122,6 +122,20 @@ struct DurabilityTests {
         try room[0].eventually("huddle values get topic | grep -x tea")
     }
 
+    @Test("a node that leaves while the others are offline keeps its writes, but not the secret")
+    func leavesAlone() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell("huddle down")
+        #expect(
+            try room[1].shell("huddle values set topic tea; huddle leave").contains("values stay")
+        )
+        try room[1].shell("huddle down; huddle up --detach --loopback --no-room")
+        try room[0].shell("huddle up --detach --loopback")
+        try room[1].shell("huddle join '\(room.link())'")
+        try room[0].eventually("huddle values get topic | grep -x tea")
+        #expect(try room[1].shell("huddle leave >/dev/null; ls state/huddle/rooms") == "")
+    }
+
     @Test(
         "a program neither votes in a majority room nor acknowledges a write alone",
         arguments: ["available", "majority"]

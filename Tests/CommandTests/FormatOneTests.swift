@@ -43,6 +43,12 @@ struct FormatOneTests {
         }
         try homes[0].eventually("huddle status --json | grep -q '\"viewSize\":2'")
         try homes[1].eventually("huddle values set topic tea")
+        #expect(try homes[0].run("status").output.contains("remove --unlisted"))
+        try homes[0].eventually("huddle peers | grep Bob")
+        try homes[0].shell("huddle remove --unlisted")
+        try homes[1].eventually("grep 'removed all unlisted keys' state/huddle/node.log")
+        #expect(try !homes[1].run("status").output.contains("--unlisted"))
+        try homes[1].eventually("huddle values set other milk")
         try homes[0].shell("huddle remove Bob; huddle down; huddle up --detach --loopback")
         try homes[0].eventually("huddle values get topic | grep -x tea")
         try homes[1].eventually("huddle status | grep 'removed this node'")

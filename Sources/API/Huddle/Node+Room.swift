@@ -42,6 +42,14 @@ extension Node {
 
     package func auditEvents() -> MailboxSequence<AuditEvent> { audits.subscribe() }
 
+    /// Whether the room's secret alone admits a key, as in a room stored in format 1.
+    package var admitsAnyKey: Bool { engine.roster?.isOpen == true }
+
+    /// Limits the room to the keys that this node knows; any removal does that, so this removes no key.
+    package func closeRoster() async throws(HuddleError) {
+        if admitsAnyKey { try await remove(.zero) }
+    }
+
     func remove(_ member: NodeID) async throws(HuddleError) {
         guard case .joined = phase else { throw .noRoom }
         guard member != id else {
@@ -166,18 +174,26 @@ extension Node {
         handle(.adoptPrimary)
     }
 
-    /// Leaves the room for good, or gives up getting into one.
-    package func leaveRoom() async throws(HuddleError) {
+    /// Leaves the room for good, or gives up getting into one; returns the path of a database that it kept.
+    @discardableResult
+    package func leaveRoom() async throws(HuddleError) -> String? {
         guard phase != .none else { throw .noRoom }
         let room = storage.record?.secret.room
+        // Only a durable member in the view is sure to get what this node has acknowledged.
+        let isSoleCopy: Bool =
+            admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
+            && (view?.isUsable != true || view?.members.count(where: \.isDurable) == 1)
+        let name: String = currentRoomName
         // Who waits to get in hears that it was stopped, not that nothing was found.
         if let entering { requests.answer(entering.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
         storage.record = nil
-        guard let room else { return }
-        storage.delete(room)
+        guard let room else { return nil }
+        if isSoleCopy { storage.forgetSecrets(of: room, name: name) } else { storage.delete(room) }
         await storage.saving?.value
-        guard let failure = storage.failure else { return }
+        guard let failure = storage.failure else {
+            return isSoleCopy ? storage.databasePath(of: room) : nil
+        }
         throw HuddleError(
             .roomFile,
             "left the room, but cannot delete its files: \(failure)",

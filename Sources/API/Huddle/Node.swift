@@ -188,6 +188,7 @@ public actor Node {
         var roster: Roster? = granted.roster
         if let known = record.roster { roster?.merge(known) }
         (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
+        record.secret = granted.secret
         guard let room = try? await resume(record) else { throw .notAdmitted }
         return room
     }

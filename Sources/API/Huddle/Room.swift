@@ -151,6 +151,9 @@ public struct Room: Sendable {
     }
 
     /// Leaves the room for good: its keys are forgotten and its file is removed.
+    ///
+    /// A durable node keeps its database while the other durable members are out of reach, so that
+    /// a later invitation can bring its last writes back.
     public func leave() async throws(HuddleError) {
         try await node.leaveRoom()
     }

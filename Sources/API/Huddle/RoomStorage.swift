@@ -120,6 +120,23 @@ final class RoomStorage {
 
     func closeDatabase() { if let database { enqueue { database.close() } } }
 
+    func databasePath(of room: RoomID) -> String? { store?.databasePath(room) }
+
+    /// Overwrites a room's record, and keeps its state for a later invitation.
+    func forgetSecrets(of room: RoomID, name: String) {
+        var random: SystemSecrets = SystemSecrets()
+        closeDatabase()
+        save(
+            MeshStore.RoomRecord(
+                secret: RoomSecret(room: room, counter: 0, secret: random.secret()),
+                name: name,
+                addresses: [],
+                state: Self.encode(.available, nil) + [Self.evicted],
+                savedSeconds: SystemClock.unixSeconds()
+            )
+        )
+    }
+
     /// Deletes a room's files; ``failure`` says why if some remain.
     func delete(_ room: RoomID) {
         guard let store else { return }
@@ -188,7 +205,7 @@ final class RoomStorage {
 
     /// The `state` of a record's file: the policy, then the format (2) and the roster.
     ///
-    /// Format 1 ends after the policy, or is empty. A removed node has the byte FF after the policy.
+    /// Format 1 ends after the policy, or is empty. A node that was removed or has left has the byte FF after the policy.
     static func encode(_ policy: MeshConsensus.PartitionPolicy, _ roster: Roster?) -> [UInt8] {
         var writer: ByteWriter = ByteWriter()
         policy.encode(into: &writer)

@@ -25,6 +25,7 @@ extension ControlServer {
         case .adoptPrimary: return try await adoptPrimary()
         case .leaveRoom: return try await leaveRoom()
         case .removeMember(let member): return try await removeMember(member)
+        case .closeRoom: try await requireRoom().node.closeRoster()
         case .openInvite(let uses, let seconds, let isForProgram):
             let lifetime: Duration = .seconds(seconds ?? 600)
             return try await describe(

@@ -93,7 +93,7 @@ extension ControlServer {
             throw HuddleError.noRoom
         }
         let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone())
-        try await node.leaveRoom()
+        let kept: String? = try await node.leaveRoom()
         if case .failure(var failure as ControlFailure) = removal {
             failure.message = "left the room, but \(failure.message)"
             throw failure
@@ -101,7 +101,8 @@ extension ControlServer {
         return LeftRoom(
             room: entry == .joining ? nil : name,
             stopped: entry?.rawValue,
-            losesValues: isAlone ? true : nil
+            losesValues: isAlone && kept == nil ? true : nil,
+            keptDatabase: kept
         )
     }
 

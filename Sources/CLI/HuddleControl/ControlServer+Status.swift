@@ -39,7 +39,8 @@ extension ControlServer {
             messages: node.messageStatistics,
             isCloned: status.replacedAt.flatMap {
                 status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
-            }
+            },
+            admitsAnyKey: node.admitsAnyKey ? true : nil
         )
     }
 

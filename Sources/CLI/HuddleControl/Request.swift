@@ -12,6 +12,7 @@ package enum Request: Codable, Sendable {
     case dialMembers(addresses: [String])
     case openInvite(uses: Int? = nil, seconds: Int? = nil, isForProgram: Bool? = nil)
     case removeMember(member: String)
+    case closeRoom
     case closeInvites(slot: Int? = nil)
     case adoptPrimary, leaveRoom, listInvites, listFaults, listNotices
     case setFault(
@@ -70,6 +71,7 @@ package enum Request: Codable, Sendable {
         case adoptPrimary = "room.adopt"
         case leaveRoom = "room.leave"
         case removeMember = "room.remove"
+        case closeRoom = "room.close"
         case dialMembers = "room.dial"
         case listInvites = "invite.list"
         case openInvite = "invite.open"

@@ -51,6 +51,8 @@ package struct LeftRoom: Codable, Sendable {
     package var stopped: String?
     /// Present if the room had values and no other member was online.
     package var losesValues: Bool?
+    /// The database that was kept, because the other members may lack some of its values.
+    package var keptDatabase: String?
 }
 
 /// The response to `invite.open`.

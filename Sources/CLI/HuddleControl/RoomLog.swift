@@ -71,6 +71,7 @@ package actor RoomLog {
         switch event {
         case .wrongGuess(let slot, let source):
             write("wrong guess at invitation \(slot) from \(source)")
+        case .removed(.zero, let author): write("\(await name(author)) removed all unlisted keys")
         case .removed(let member, let author):
             write("\(await name(member)) was removed by \(await name(author))")
         case .evicted: write(Self.evicted)

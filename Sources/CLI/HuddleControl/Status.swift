@@ -75,6 +75,8 @@ package struct Status: Codable, Sendable {
     /// Present if a peer has accepted another process with this node's identity in the last minute, or
     /// before this node lost its room.
     package var isCloned: Bool?
+    /// Present if the room's secret alone admits a key.
+    package var admitsAnyKey: Bool?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {

@@ -330,8 +330,11 @@ let commandTable: [CommandSpecification] = [
                 + "are closed. Only a new invitation brings the member back."
         ],
         examples: ["huddle remove bob"],
-        operandCount: 1...13,
-        options: [jsonOption],
+        operandCount: 0...13,
+        options: [
+            .flag("--unlisted", "in a room from version 0.2.0, shut out keys that are not listed"),
+            jsonOption,
+        ],
         body: RemoveCommand.run
     ),
     CommandSpecification(

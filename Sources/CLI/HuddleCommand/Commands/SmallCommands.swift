@@ -16,6 +16,10 @@ enum LeaveCommand {
 
     private static func words(_ answer: LeftRoom) -> String {
         let room = Style.bold(answer.room.shown)
+        if let path = answer.keptDatabase {
+            return "left room \(room); its keys were deleted\n  no other member was online, so its "
+                + "values stay in '\(path.printable)'; they reach the room if this node is invited again"
+        }
         return switch answer.stopped {
         case "joining": "cancelled the join attempt; this node is not in a room"
         case "resuming": "stopped reconnecting and left room \(room); its keys were deleted"
@@ -30,7 +34,19 @@ enum LeaveCommand {
 enum RemoveCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        try invocation.run(.removeMember(member: invocation.operands.joined(separator: " "))) {
+        guard invocation.has("--unlisted") == invocation.operands.isEmpty else {
+            throw .usage(
+                "name one member, or use --unlisted",
+                hint: "run 'huddle peers' to list the members"
+            )
+        }
+        guard !invocation.has("--unlisted") else {
+            return try invocation.run(.closeRoom) { (_: JSON) in
+                "only the listed members and invited guests can connect"
+            }
+        }
+        return try invocation.run(.removeMember(member: invocation.operands.joined(separator: " ")))
+        {
             (member: MemberKey) in
             "removed \(Style.bold(member.name.printable)) (\(member.fingerprint.printable.prefix(8))); "
                 + "the room has a new secret, and its open invitations are closed"

@@ -28,7 +28,13 @@ enum StatusCommand {
             "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"
         }
         let notes: [String?] =
-            [status.damagedDatabase.map(Status.warning(damagedDatabase:))]
+            [
+                status.damagedDatabase.map(Status.warning(damagedDatabase:)),
+                status.admitsAnyKey.map { _ in
+                    "this room predates member lists, so its secret admits any key; once "
+                        + "'huddle peers' lists all members, run 'huddle remove --unlisted'"
+                },
+            ]
             + (status.keyChanges ?? []).map(\.message)
         for case let note? in notes { lines.append("\(Style.yellow("warning")) \(note.printable)") }
         guard let room = status.room else {
