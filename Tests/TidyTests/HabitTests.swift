@@ -62,11 +62,11 @@ import Testing
         }
     }
 
-    @Test("every fuzz target opens with the modules it is built of") func fuzzTargets() {
+    @Test("every fuzz target has the entry point of libFuzzer") func fuzzTargets() {
         let targets = SourceTree.paths(under: "Tools") { $0 == "swift" }
         #expect(targets.count > 1)
         for path in targets {
-            #expect(SourceTree.text(path).hasPrefix("// modules: Mesh"), "\(path)")
+            #expect(SourceTree.text(path).holds("LLVMFuzzerTestOneInput"), "\(path)")
         }
     }
 }
