@@ -133,6 +133,13 @@ extension ConsensusCore {
     /// nothing of it is lost.
     private mutating func finishFlushing() {
         guard let attempt else { return }
+        // A catch-up may have replaced the log, or committed more of it, since the flush began.
+        if let flushed = attempt.flushed,
+            !log.holds(flushed.base.index, flushed.baseHash)
+                || commit > flushed.base.index && flushed.hash(at: commit) != log.hash(at: commit)
+        {
+            return retry(without: [])
+        }
         if followsQuorum(attempt) { return installOwn([]) }
         var strangers: [UInt64] = []
         var parents: [Epoch] = []
