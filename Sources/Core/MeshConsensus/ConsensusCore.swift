@@ -357,6 +357,7 @@ extension ConsensusCore {
     mutating func unreachable(_ process: ProcessID, now time: Instant) {
         enter(time)
         links.update(process.tag) { ($0.isReachable, $0.diskDelay) = (false, .zero) }
+        if talk?.peer == process { endTalk(failed: true) }
         if view?.member(tag: process.tag) == nil { links[process.tag] = nil }
     }
 

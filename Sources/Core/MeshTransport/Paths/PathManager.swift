@@ -19,6 +19,8 @@ struct PathManager {
     }
 
     private static let learnedLimit: Int = 8
+    /// Bounds the wait for a stall, because a dead path cannot correct an outdated round-trip time.
+    private static let stallLimit: Duration = .seconds(4)
     /// How long direct paths are tried alone.
     private static let relayDelay: Duration = .milliseconds(700)
 
@@ -140,7 +142,8 @@ struct PathManager {
     private func stallTime(_ health: Health) -> Instant? {
         brokenAt
             ?? health.unacknowledgedSince.map {
-                max($0, validatedAt) + .milliseconds(100) + health.probeTimeout * 2
+                max($0, validatedAt) + .milliseconds(100)
+                    + min(health.probeTimeout * 2, Self.stallLimit)
             }
     }
 
