@@ -18,6 +18,9 @@ struct RegressionSeedTests {
             ("acknowledgments on idle links keep their old ranges", .engine, 50_130_304),
             ("a pause counts as the delay of a disk", .engine, 20_195_746),
             ("a node acknowledges and is evicted as it resumes", .engine, 50_131_743),
+            ("the other side of a merge leaves", .engine, 31_804_164),
+            ("a recipient leaves the room on its own side of a partition", .engine, 31_805_939),
+            ("a snapshot replaces the log during a flush", .engine, 31_807_093),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

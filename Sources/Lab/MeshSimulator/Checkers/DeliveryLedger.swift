@@ -42,6 +42,8 @@ package struct DeliveryLedger {
     /// The participants that any node has seen leave, and the links that any node has lost.
     private var departed: Set<ParticipantID> = []
     private var lostLinks: Set<Set<NodeID>> = []
+    /// The processes that have left the room, which other sides of a partition see only later.
+    private var exited: Set<ProcessID> = []
 
     package init() {}
 
@@ -52,6 +54,7 @@ package struct DeliveryLedger {
         departed.insert(participant)
     }
     package mutating func noteLostLink(_ ends: Set<NodeID>) { lostLinks.insert(ends) }
+    package mutating func noteExit(_ process: ProcessID) { exited.insert(process) }
 
     /// Whether the participant has stayed in its session on every node.
     package func hasStayed(_ participant: Participant) -> Bool {
@@ -170,7 +173,8 @@ package struct DeliveryLedger {
         for copy in copies where hasStayed(copy.sender) && hasStayed(copy.recipient) {
             let link: Set<NodeID> = [copy.sender.process.nodeID, copy.recipient.process.nodeID]
             guard let failure = copy.failure, failure != .expired, failure != .cancelled,
-                failure != .peerLost || !lostLinks.contains(link)
+                failure != .peerLost || !lostLinks.contains(link),
+                failure != .left || !exited.contains(copy.recipient.process)
             else { continue }
             throw Violation(Self.failureInvariant, "\(copy.description) failed: \(failure)")
         }

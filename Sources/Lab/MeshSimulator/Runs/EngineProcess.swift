@@ -116,7 +116,9 @@ package final class EngineProcess: MeshProcess {
             for command in commands { handle(command: command, now: now) }
             deadline = engine.poll(now: now, into: &outlets)
             deadline = earliest(deadline, client?.poll(&outlets.events, of: engine, now: now))
-            for case .store(let write) in outlets.events { disk?.begin(write, now: now) }
+            for case .store(let write) in outlets.events {
+                disk?.begin(write, head: head.index, now: now)
+            }
             outlets.events.drain(into: &events)
             commands = client?.calls.takeCommands() ?? []
         } while !commands.isEmpty

@@ -42,7 +42,13 @@ extension EngineRun {
             lastMerges[life] = (report.position, world.time)
             // A participation that had been taken out may live on the branch that was merged.
             lifecycle.replaceState(of: life)
-        case .audit(.removed(let key, _)): removals.note(key, at: life.node)
+        case .audit(.removed(let key, _)):
+            removals.note(key, at: life.node)
+            if world.nodes[life.node].process?.status.links.contains(where: {
+                $0.process.nodeID == key
+            }) == true {
+                try removals.check(connection: key, at: life)
+            }
         case .peer(let key, .connected): try removals.check(connection: key, at: life)
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .left(let request),
             .removed(let request, _):
@@ -84,6 +90,7 @@ extension EngineRun {
         }
         let position = committed.position
         let isStored: Bool? = world.nodes[life.node].process?.inspect { $0.view?.isDurable == true }
+        try checkDisks(position, life)
         let holders = try acknowledged(position, isStored: isStored == true)
         switch kind {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
@@ -91,6 +98,19 @@ extension EngineRun {
             try registers.succeed(expected: expected, value: value, at: position, holders: holders)
         case .read, .control: break
         }
+    }
+
+    /// Checks that a write is on the disks of most voters of the view that acknowledges it.
+    private func checkDisks(_ position: Position, _ life: Life) throws(Violation) {
+        guard let view = world.nodes[life.node].process?.view, view.isDurable,
+            view.epoch == position.epoch
+        else { return }
+        let count: Int = disks.values.count { $0.highestIndex >= position.index }
+        guard count * 2 <= view.voters.count else { return }
+        throw Violation(
+            Holders.invariant,
+            "\(position) is on \(count) of \(view.voters.count) disks"
+        )
     }
 
     /// A read was answered: what the reader sees now.
@@ -164,6 +184,7 @@ extension EngineRun {
         world.note("room \(phase)", node: life.node)
         if let process = world.nodes[life.node].process { lives[process.process] = life }
         guard case .left(let exit) = phase else { return }
+        if let process = world.nodes[life.node].process { clients.ledger.noteExit(process.process) }
         if exit == .evicted {
             guard outcasts.contains(life.node) else {
                 throw Violation(Removals.invariant, "\(life) was evicted, though nobody removed it")
