@@ -306,6 +306,12 @@ extension ConsensusCore {
         nextRandomProbe = now + random.duration(in: .milliseconds(180)...(.milliseconds(220)))
         let others = view.members.filter { $0.process.tag != me.tag }
         guard let member = others.randomElement(using: &random) else { return }
+        // The transport's own pings keep most links known.
+        if let link = links[member.process.tag], link.relay == nil,
+            now - link.directAt < .milliseconds(250)
+        {
+            return
+        }
         sendProbe(to: member.process)
     }
 
