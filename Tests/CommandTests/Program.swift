@@ -148,7 +148,9 @@ struct Home {
             "XDG_DATA_HOME": "\(folder)/data", "XDG_STATE_HOME": "\(folder)/state",
             "XDG_CACHE_HOME": "\(folder)/cache", "XDG_CONFIG_HOME": "\(folder)/config",
             "XDG_RUNTIME_DIR": "\(folder)/run",
-        ]
+        ].merging(ProcessInfo.processInfo.environment.filter { $0.key.hasSuffix("SAN_OPTIONS") }) {
+            $1
+        }
     }
 
     /// The environment of somebody who never started a node.

@@ -99,7 +99,8 @@ package struct SecretBytes: ~Copyable, @unchecked Sendable {
     borrowing func padded(to size: Int, xor mask: UInt8) -> SecretBytes {
         let result = SecretBytes(count: size)
         unsafe result.memory.copyMemory(from: UnsafeRawBufferPointer(memory))
-        for index in 0..<size { unsafe result.memory[index] ^= mask }
+        // With `^=`, Swift 6.3 crashes when it builds this for the thread sanitizer.
+        for index in 0..<size { unsafe result.memory[index] = result.memory[index] ^ mask }
         return result
     }
 
