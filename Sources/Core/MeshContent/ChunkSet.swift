@@ -36,6 +36,29 @@ package struct ChunkSet: Hashable, Sendable {
         count -= 1
     }
 
+    mutating func formIntersection(_ other: ChunkSet) { combine(other) { $0 & $1 } }
+
+    mutating func subtract(_ other: ChunkSet) { combine(other) { $0 & ~$1 } }
+
+    private mutating func combine(_ other: ChunkSet, _ operation: (UInt64, UInt64) -> UInt64) {
+        words = zip(words, other.words).map(operation)
+        count = words.reduce(0) { $0 + $1.nonzeroBitCount }
+    }
+
+    func randomElement(using generator: inout some RandomNumberGenerator) -> Int? {
+        guard count > 0 else { return nil }
+        var rank: Int = Int.random(in: 0..<count, using: &generator)
+        for (index, var word) in words.enumerated() {
+            guard rank < word.nonzeroBitCount else {
+                rank -= word.nonzeroBitCount
+                continue
+            }
+            for _ in 0..<rank { word &= word - 1 }
+            return index << 6 + word.trailingZeroBitCount
+        }
+        return nil
+    }
+
     /// The chunks as ranges, ascending, at most `limit` of them.
     package func ranges(limit: Int) -> [Range<Int>] {
         var ranges: [Range<Int>] = []

@@ -108,7 +108,13 @@ extension ContentExchange {
         guard isAllowed, state == .part, wanted.contains(.tree(.record)),
             let fetch = fetches[content]?.fetch
         else { return }
-        send(.have(content, fetch.verified.ranges(limit: ContentLimits.haveRanges)), to: peer)
+        sendHave(fetch.verified.ranges(limit: .max), of: content, to: peer)
+    }
+
+    private mutating func sendHave(_ ranges: [Range<Int>], of content: ContentID, to peer: NodeID) {
+        for start in stride(from: 0, to: max(ranges.count, 1), by: ContentLimits.haveRanges) {
+            send(.have(content, Array(ranges[start...].prefix(ContentLimits.haveRanges))), to: peer)
+        }
     }
 
     /// Whether the content has such a part, as far as that is known here.
@@ -204,7 +210,7 @@ extension ContentExchange {
     }
 
     /// What follows from where a fetch stands now.
-    private mutating func follow(_ content: ContentID) {
+    mutating func follow(_ content: ContentID) {
         guard let fetching = fetches[content] else { return }
         if !fetching.isMapped, let tree = fetching.fetch.tree {
             fetches[content]?.isMapped = true
@@ -240,7 +246,7 @@ extension ContentExchange {
         }
         guard !ranges.isEmpty else { return }
         for peer in peers where peer.told.contains(content) && peer.holdings[content] != .all {
-            send(.have(content, ranges), to: peer.nodeID)
+            sendHave(ranges, of: content, to: peer.nodeID)
         }
     }
 

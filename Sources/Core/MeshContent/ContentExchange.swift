@@ -100,7 +100,7 @@ package struct ContentExchange: Sendable {
     private static let chargeMemory = 1024
     private static let recentMemory = 256
     /// How long a chunk waits to be told with others, and how many do.
-    static let haveDelay: Duration = .milliseconds(100)
+    static let haveDelay: Duration = .milliseconds(40)
     static let haveChunks = 16
 
     /// An exchange whose order of asking `seed` gives, another one at each node.
@@ -177,6 +177,32 @@ package struct ContentExchange: Sendable {
             order.append(content)
         }
         ask(now: now)
+    }
+
+    /// Changes how a content that is being fetched chooses its chunks.
+    package mutating func setMode(_ mode: FetchMode, of content: ContentID, now: Instant) {
+        fetches[content]?.fetch.picker.mode = mode
+        ask(now: now)
+    }
+
+    /// Continues a fetch in the mode ``FetchMode/resuming`` with the chunks that are stored.
+    package mutating func resume(_ content: ContentID, with chunks: [Int], now: Instant) {
+        fetches[content]?.fetch.resume(with: chunks)
+        fetches[content]?.untold += chunks
+        tellChunks(of: content)
+        actions.append(.progress(content))
+        follow(content)
+        ask(now: now)
+    }
+
+    package mutating func evict(_ chunk: Int, of content: ContentID, now: Instant) {
+        fetches[content]?.fetch.evict(chunk)
+        ask(now: now)
+    }
+
+    /// The hashes of a content, once all of them are known.
+    package func tree(of content: ContentID) -> ContentTree? {
+        held[content] ?? fetches[content]?.fetch.tree
     }
 
     /// Gives a content up: it is fetched and served no more.
@@ -322,7 +348,7 @@ package struct ContentExchange: Sendable {
     }
 
     private func bytes(of part: TreePart, of content: ContentID) -> [UInt8]? {
-        guard let tree = held[content] ?? fetches[content]?.fetch.tree else { return nil }
+        guard let tree = tree(of: content) else { return nil }
         switch part {
         case .record: return tree.record
         case .page(let page): return page < tree.pages.count ? tree.pages[page] : nil

@@ -67,22 +67,18 @@ package struct Fetch: Sendable {
     private var missingParts: [TreePart] = [.record]
     /// Parts that came and have no verdict yet.
     private var unverifiedParts: [TreePart] = []
-    /// Chunks nobody is asked for, in an order of this fetch's own.
-    private var pool: [Int] = []
+    var picker: ChunkPicker
     /// Chunks that came and have no verdict yet.
     private var unverified: [Int] = []
-    private var generator: SeededGenerator
 
     /// Chunks asked for or waiting for a verdict, 4 MiB.
     static let chunksAhead = 64
-    /// Candidates that are compared by how many hold them.
-    private static let candidates = 32
 
     /// A fetch that `seed` gives its order.
     package init(_ content: ContentID, sizes: ContentSizes, seed: UInt64) {
         self.content = content
         self.sizes = sizes
-        generator = SeededGenerator(seed: seed ^ content.words.0)
+        picker = ChunkPicker(seed: seed ^ content.words.0)
     }
 
     /// Bytes of the content, once the record is there.
@@ -100,7 +96,11 @@ package struct Fetch: Sendable {
     /// Whether a peer may have something that is still missing here.
     package var hasHolder: Bool {
         servers.contains { $0.holding == .all || $0.holding == .part && $0.chunks == nil }
-            || servers.contains { !$0.asked.isEmpty || pool.contains(where: $0.has) }
+            || servers.contains { server in
+                var offered: ChunkSet = picker.missing
+                if let chunks = server.chunks { offered.formIntersection(chunks) }
+                return !server.asked.isEmpty || server.holding == .part && offered.count > 0
+            }
     }
 
     /// When something must be given up or asked again.
@@ -183,10 +183,24 @@ package struct Fetch: Sendable {
 
     /// Puts a chunk back that nobody is asked for any more.
     private mutating func restore(_ chunk: Int) {
-        guard !verified.contains(chunk), !unverified.contains(chunk), !pool.contains(chunk),
+        guard !verified.contains(chunk), !unverified.contains(chunk),
             !servers.contains(where: { $0.isAsked(chunk) })
         else { return }
-        pool.append(chunk)
+        picker.missing.insert(chunk)
+    }
+
+    /// Counts chunks that the driver has verified itself, and begins to fetch the others.
+    mutating func resume(with chunks: [Int]) {
+        guard picker.mode == .resuming, phase == .fetching else { return }
+        picker.mode = .whole
+        for chunk in chunks where verified.insert(chunk) { picker.missing.remove(chunk) }
+        if verified.isFull { phase = .held }
+    }
+
+    /// Forgets a verified chunk that the driver no longer stores.
+    mutating func evict(_ chunk: Int) {
+        verified.remove(chunk)
+        restore(chunk)
     }
 
     // MARK: Answers
@@ -244,9 +258,9 @@ package struct Fetch: Sendable {
     private mutating func mapped() {
         guard let record else { return }
         verified = ChunkSet(capacity: record.shape.chunks)
-        pool = Array(0..<record.shape.chunks)
-        pool.shuffle(using: &generator)
-        phase = pool.isEmpty ? .held : .fetching
+        picker.missing = verified
+        for chunk in 0..<record.shape.chunks { picker.missing.insert(chunk) }
+        phase = verified.isFull ? .held : .fetching
         for index in servers.indices where servers[index].holding == .part {
             servers[index].chunks = nil
         }
@@ -270,7 +284,7 @@ package struct Fetch: Sendable {
             return .unasked
         }
         unverified.append(chunk)
-        if isLate { pool.removeAll { $0 == chunk } }
+        if isLate { picker.missing.remove(chunk) }
         return .verify(.leaf, leaf)
     }
 
@@ -350,27 +364,11 @@ package struct Fetch: Sendable {
             servers[index].window - servers[index].asked.count,
             Self.chunksAhead - asked
         )
-        while room > 0, let place = rarest(for: index) {
-            let chunk = pool[place]
-            pool.swapAt(place, pool.count - 1)
-            pool.removeLast()
+        while room > 0, let chunk = picker.take(for: servers[index], among: servers) {
             servers[index].ask(chunk, now: now)
             chosen.append(chunk)
             room -= 1
         }
         return chosen
-    }
-
-    /// The place in the pool of a chunk that this server has and few others do.
-    private func rarest(for index: Int) -> Int? {
-        var best: (place: Int, holders: Int)?
-        var seen = 0
-        for place in pool.indices.reversed() where servers[index].has(pool[place]) {
-            let holders = servers.count { $0.has(pool[place]) }
-            if holders < best?.holders ?? .max { best = (place, holders) }
-            seen += 1
-            if seen == Self.candidates || holders <= 1 { break }
-        }
-        return best?.place
     }
 }

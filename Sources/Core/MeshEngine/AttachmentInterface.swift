@@ -11,6 +11,12 @@ package enum AttachmentCommand: Sendable {
     case unpin(ContentID)
     /// Waits until the content is stored locally. Answered by `finished`.
     case load(RequestID, ContentID)
+    /// Begins a fetch in this mode, or changes the mode of one that is under way.
+    case fetch(ContentID, FetchMode)
+    /// Answers `allocate` for a fetch in the mode `resuming`.
+    case resume(ContentID, chunks: [Int])
+    /// A verified chunk is no longer stored.
+    case evicted(ContentID, chunk: Int)
     /// Waits until `count` other nodes have the content. Answered by `finished`.
     case awaitHolders(RequestID, ContentID, count: Int)
     case cancel(RequestID)

@@ -26,7 +26,7 @@ package final class Attachments {
     /// The sessions that this node takes part in.
     private var sessions: [RoomSession] = []
     /// The indices in `sessions` that name each content, with its size unless it is metadata.
-    private var uses: [ContentID: [(session: Int, size: UInt64?)]] = [:]
+    private var uses: [ContentID: [(session: Int, size: UInt64?, recipients: [NodeID])]] = [:]
     private var kept: Set<SessionID> = []
     private var pins: [ContentID] = []
     /// Content that is fetched again only on request.
@@ -41,6 +41,8 @@ package final class Attachments {
     package var known: Set<ContentID> { exchange.known }
 
     package func holding(_ content: ContentID) -> Holding { exchange.holding(content) }
+
+    package func tree(of content: ContentID) -> ContentTree? { exchange.tree(of: content) }
 
     func handle(_ command: AttachmentCommand, now: Instant) {
         needsPoll = true
@@ -59,6 +61,13 @@ package final class Attachments {
             exchange.fetch(content, sizes: sizes(of: content), isUrgent: true, now: now)
             waits.append(Wait(request: request, content: content))
             reportProgress(of: content)
+        case .fetch(let content, let mode):
+            guard uses[content] != nil else { return }
+            failed.remove(content)
+            exchange.fetch(content, sizes: sizes(of: content), isUrgent: true, now: now)
+            exchange.setMode(mode, of: content, now: now)
+        case .resume(let content, let chunks): exchange.resume(content, with: chunks, now: now)
+        case .evicted(let content, let chunk): exchange.evict(chunk, of: content, now: now)
         case .awaitHolders(let request, let content, let count):
             guard holding(content) == .all else {
                 return events.append(.finished(request, .removed))
@@ -94,10 +103,11 @@ package final class Attachments {
         kept.subtract(previous.filter { id in !sessions.contains { $0.id == id } })
         uses = [:]
         for (index, session) in sessions.enumerated() {
-            for entry in session.journal.map(\.entry) {
-                uses[entry.root, default: []].append((index, entry.size))
+            for record in session.journal {
+                let entry: JournalEntry = record.entry
+                uses[entry.root, default: []].append((index, entry.size, record.recipients))
                 if entry.metadataRoot != .zero {
-                    uses[entry.metadataRoot, default: []].append((index, nil))
+                    uses[entry.metadataRoot, default: []].append((index, nil, []))
                 }
             }
         }
@@ -256,7 +266,11 @@ package final class Attachments {
 
     /// The nodes that may have the content.
     private func audience(of content: ContentID) -> [NodeID] {
-        (uses[content] ?? []).flatMap { sessions[$0.session].participants.map(\.process.nodeID) }
+        (uses[content] ?? []).flatMap { use in
+            sessions[use.session].participants.map(\.process.nodeID).filter {
+                use.recipients.isEmpty || use.recipients.contains($0)
+            }
+        }
     }
 
     private func announce(_ content: ContentID) {
