@@ -6,6 +6,7 @@ import MeshEngine
 import MeshMessaging
 import MeshPlayback
 import MeshSession
+@testable import MeshStore
 import MeshWire
 import MessageCoding
 
@@ -18,7 +19,7 @@ private indirect enum Sample: Codable {
 private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     var reader: ByteReader = ByteReader(bytes.raw)
     var room: RoomState = RoomState(digest: { Hash.digest(.participant, $0) })
-    switch choice % 16 {
+    switch choice % 17 {
     case 0, 1: _ = Consensus<RoomState>.fault(in: bytes.raw)
     case 2, 3:
         try room.restore(from: bytes.raw)
@@ -34,6 +35,7 @@ private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     case 12: _ = try Roster(decoding: bytes)
     case 13: _ = (try? DirectoryMessage(reading: bytes.raw), try ClockMessage(reading: bytes.raw))
     case 14: _ = try MessageDecoder().decode(Sample.self, from: bytes)
+    case 16: _ = try Manifest(decoding: bytes)
     default: _ = try Replica(restoring: bytes, machine: room, genesis: .zero)
     }
 }

@@ -30,7 +30,10 @@ extension Node {
         return Session(id: id, node: self)
     }
 
-    func standingSession(_ name: String) async throws(HuddleError) -> Session {
+    func standingSession(
+        _ name: String,
+        options: SessionOptions = SessionOptions()
+    ) async throws(HuddleError) -> Session {
         guard (1...15).contains(name.utf8.count) else {
             throw HuddleError(.tooLarge, "the session name must be 1 to 15 bytes long")
         }
@@ -40,7 +43,7 @@ extension Node {
             let activity = Activity(identifier: "huddle.\(name)", payload: payload)
             do {
                 _ = try await submit(
-                    .startSession(SessionBlueprint(activity: activity)),
+                    .startSession(SessionBlueprint(activity: activity, options: options)),
                     session: id
                 )
             } catch {

@@ -61,6 +61,10 @@ package final class ContentFile: Sendable {
 package enum ContentSourceError: Error, Hashable, Sendable {
     /// It has more bytes than it may have.
     case tooLarge(size: UInt64, limit: UInt64)
+    /// A folder has more entries than a manifest holds.
+    case tooManyFiles(limit: Int)
+    /// A folder from a peer has an unsafe path, or sizes that do not add up.
+    case badManifest
     /// It changed while it was read.
     case changedWhileReading
     /// The task was cancelled.

@@ -29,6 +29,7 @@ extension FileError {
         static let exists: Int32 = 17
         static let notDirectory: Int32 = 20
         static let isDirectory: Int32 = 21
+        static let noSpace: Int32 = 28
         static let tooManyLinks: Int32 = 40
     }
 }

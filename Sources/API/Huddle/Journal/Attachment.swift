@@ -23,7 +23,13 @@ public struct Attachment: Identifiable, Hashable, Sendable {
     public let content: ContentID
 
     /// What the application says about it, if it is short.
-    let metadata: [UInt8]
+    package let metadata: [UInt8]
+    /// The node that added it.
+    package let sender: NodeID
+    /// The only nodes that may have it; empty for all.
+    package let recipients: [NodeID]
+    /// The number of files if it is a folder.
+    package let fileCount: Int?
     /// The name of what it says, if that is long; else zero.
     let metadataContent: ContentID
 
@@ -37,6 +43,8 @@ public struct Attachment: Identifiable, Hashable, Sendable {
         content = record.entry.root
         metadata = record.entry.metadata
         metadataContent = record.entry.metadataRoot
+        (sender, recipients) = (record.node, record.recipients)
+        fileCount = record.entry.kind == .bundle ? Int(record.entry.files) : nil
     }
 }
 

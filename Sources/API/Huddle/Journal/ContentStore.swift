@@ -11,6 +11,14 @@ final class ContentStore {
     /// The most recent failure to store a chunk.
     private(set) var failure: JournalError?
     private(set) var files: [ContentID: LazyContentFile] = [:]
+    /// Content in the application's own storage, which takes the place of ``files``.
+    var external: [ContentID: any ChunkStorage] = [:]
+    /// The external content whose storage failed, and why.
+    var errors: [ContentID: ContentSourceError] = [:]
+
+    private func storage(of content: ContentID) -> (any ChunkStorage)? {
+        external[content] ?? files[content]
+    }
 
     func pin(_ stored: StoredContent, on node: isolated Node) {
         if node.engine.attachments.holding(stored.id) != .all {
@@ -19,10 +27,19 @@ final class ContentStore {
         node.handle(.attachment(.pin(stored.id, stored.tree)))
     }
 
-    func removeAll() { files = [:] }
+    func removeAll() { (files, external, errors) = ([:], [:], [:]) }
 
     func handle(_ event: AttachmentEvent, on node: isolated Node) {
         switch event {
+        case .allocate(let content, _) where external[content] != nil:
+            guard let file = external[content] as? PartialFile,
+                let tree = node.engine.attachments.tree(of: content)
+            else { return }
+            Task {
+                let chunks: [Int] = await file.verifiedChunks(of: tree)
+                guard node.contents.external[content] as? PartialFile === file else { return }
+                node.handle(.attachment(.resume(content, chunks: chunks)))
+            }
         case .allocate(let content, let size):
             // An upload may have supplied the content since the engine emitted the event.
             guard files[content] == nil || node.engine.attachments.holding(content) != .all else {
@@ -32,33 +49,34 @@ final class ContentStore {
                 LazyContentFile(in: node.configuration.places.contents, shape: $0)
             }
         case .discard(let content):
-            if node.engine.attachments.holding(content) == .none { files[content] = nil }
+            guard !node.engine.attachments.known.contains(content) else { return }
+            (files[content], external[content]) = (nil, nil)
         case .verify(let part):
-            let file: LazyContentFile? = files[part.content]
+            let file: (any ChunkStorage)? = storage(of: part.content)
             Task {
                 do throws(FileError) {
-                    node.handle(
-                        .attachment(.verified(part, try await Self.verify(part, into: file)))
-                    )
+                    let (verdict, evicted) = try await Self.verify(part, into: file)
+                    if let evicted {
+                        node.handle(.attachment(.evicted(part.content, chunk: evicted)))
+                    }
+                    node.handle(.attachment(.verified(part, verdict)))
                 } catch {
                     node.contents.failure = JournalError(error, needed: file?.shape.size ?? 0)
                     node.handle(.attachment(.verified(part, .notKept)))
-                    node.handle(.attachment(.storageFailed(part.content)))
+                    node.contents.fail(part.content, .system(error), on: node)
                 }
             }
         case .read(let content, let chunk, let peer):
-            let file: LazyContentFile? = files[content]
+            let file: (any ChunkStorage)? = storage(of: content)
+            let leaf: Digest? =
+                file?.isMutable == true
+                ? node.engine.attachments.tree(of: content)?.leaf(chunk) : nil
             Task {
-                node.handle(
-                    .attachment(
-                        .read(
-                            content,
-                            chunk: chunk,
-                            for: peer,
-                            bytes: await Self.read(chunk, from: file)
-                        )
-                    )
-                )
+                let bytes: [UInt8]? = await Self.read(chunk, from: file, expecting: leaf)
+                node.handle(.attachment(.read(content, chunk: chunk, for: peer, bytes: bytes)))
+                if bytes == nil, leaf != nil {
+                    node.contents.fail(content, .changedWhileReading, on: node)
+                }
             }
         case .holdersChanged(let content, let count):
             for hub in node.registry.hubs {
@@ -79,26 +97,38 @@ final class ContentStore {
         }
     }
 
-    @concurrent
-    private static func verify(
-        _ part: ContentExchange.Verification,
-        into file: LazyContentFile?
-    ) async throws(FileError) -> ContentExchange.Verdict {
-        guard StoredContent.hash(part.hash, part.bytes) == part.expected else { return .wrong }
-        guard case .chunk(let chunk) = part.part else { return .genuine }
-        try file?.file().write(part.bytes, chunk: chunk)
-        return file == nil ? .notKept : .genuine
+    private func fail(_ content: ContentID, _ error: ContentSourceError, on node: isolated Node) {
+        if external[content] != nil { errors[content] = error }
+        node.handle(.attachment(.storageFailed(content)))
     }
 
     @concurrent
-    private static func read(_ chunk: Int, from file: LazyContentFile?) async -> [UInt8]? {
-        try? file?.file().read(chunk: chunk)
+    private static func verify(
+        _ part: ContentExchange.Verification,
+        into file: (any ChunkStorage)?
+    ) async throws(FileError) -> (ContentExchange.Verdict, evicted: Int?) {
+        guard StoredContent.hash(part.hash, part.bytes) == part.expected else {
+            return (.wrong, nil)
+        }
+        guard case .chunk(let chunk) = part.part else { return (.genuine, nil) }
+        return (file == nil ? .notKept : .genuine, try file?.store(part.bytes, chunk: chunk))
+    }
+
+    @concurrent
+    private static func read(
+        _ chunk: Int,
+        from file: (any ChunkStorage)?,
+        expecting leaf: Digest?
+    ) async -> [UInt8]? {
+        guard let bytes = try? file?.read(chunk: chunk) else { return nil }
+        return leaf == nil || StoredContent.hash(.leaf, bytes) == leaf ? bytes : nil
     }
 }
 
 /// A content file that is created by the first thread that needs it.
-final class LazyContentFile: Sendable {
+final class LazyContentFile: ChunkStorage {
     let shape: ContentShape
+    var isMutable: Bool { false }
     private let directory: String
     private let created: Mutex<ContentFile?>
 
@@ -119,6 +149,13 @@ final class LazyContentFile: Sendable {
             created = file
             return file
         }
+    }
+
+    func read(chunk: Int) throws(FileError) -> [UInt8]? { try file().read(chunk: chunk) }
+
+    func store(_ bytes: [UInt8], chunk: Int) throws(FileError) -> Int? {
+        try file().write(bytes, chunk: chunk)
+        return nil
     }
 
     @concurrent

@@ -76,6 +76,8 @@ extension JournalError {
     init(_ error: ContentSourceError, needed: UInt64) {
         switch error {
         case .tooLarge(let size, let limit): self = .tooLarge(size: size, limit: limit)
+        case .tooManyFiles(let limit): self = .quotaExceeded(used: limit, limit: limit)
+        case .badManifest: self = .badManifest
         case .changedWhileReading: self = .changedWhileReading
         case .cancelled: self = .cancelled
         case .system(let error): self.init(error, needed: needed)

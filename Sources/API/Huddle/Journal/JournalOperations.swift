@@ -62,6 +62,13 @@ struct JournalOperations: Sendable {
                 holders: 0
             )
         )
+        return try await submit(entry, on: node)
+    }
+
+    func submit(
+        _ entry: JournalEntry,
+        on node: isolated Node
+    ) async throws(JournalError) -> Attachment {
         try await awaitRateLimit(on: node)
         // A separate task, because cancellation cannot undo a submitted entry.
         let result = await Task { try await node.submit(.addAttachment(entry), session: session) }

@@ -1,0 +1,246 @@
+import MeshContent
+import MeshCrypto
+import MeshEngine
+import MeshSession
+package import MeshStore
+package import MeshWire
+
+/// A session's journal for large files, which stay in the application's own storage.
+///
+/// Unlike ``Journal``, it copies no source and fetches nothing unasked.
+package struct FileSharing: Sendable {
+    /// The most recipients that one file can name.
+    package static let recipientLimit: Int = SessionLimits.attachmentMetadataBytes / 32
+
+    package let session: Session
+    private var node: Node { session.node }
+    private var operations: JournalOperations { JournalOperations(session: session.id) }
+
+    /// Joins the standing session of this name, and starts it if need be.
+    package init(_ name: String, in room: Room) async throws(HuddleError) {
+        var options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members))
+        options.attachmentLimit = SessionLimits.attachmentBytes
+        session = try await room.node.standingSession(name, options: options)
+    }
+
+    /// The attachments that this node may have, now and after each change.
+    package func attachments() async -> some AsyncSequence<[Attachment], Never> & Sendable {
+        await node.withHub(of: session.id) { hub, _ in
+            hub.participation.attachments.subscribe(
+                startingWith: hub.end == nil ? [hub.attachments] : []
+            )
+        }
+        .map { [id = node.id] in $0.filter { $0.recipients.isEmpty || $0.recipients.contains(id) } }
+    }
+
+    /// Hashes a source and serves it from where it is.
+    package func offer(
+        _ source: FileSource,
+        name: String,
+        type: String = "",
+        metadata: [UInt8] = [],
+        to recipients: [NodeID] = [],
+        progress: @Sendable (UInt64) -> Void
+    ) async throws -> Attachment {
+        let (content, tree) = try await source.hash(progress: progress)
+        guard source.isUnchanged else { throw ContentSourceError.changedWhileReading }
+        var name: String = name
+        while name.utf8.count > SessionLimits.attachmentNameBytes { name.removeFirst() }
+        let entry: JournalEntry = JournalEntry(
+            id: .zero,
+            kind: source.fileCount == nil ? .file : .bundle,
+            size: source.shape.size,
+            root: content,
+            name: name,
+            type: recipients.isEmpty ? type : JournalRecord.addressedType,
+            files: UInt32(source.fileCount ?? 1),
+            metadata: recipients.isEmpty ? metadata : recipients.sorted().flatMap(\.bytes)
+        )
+        return try await publish(entry, source, tree, on: node)
+    }
+
+    private func publish(
+        _ entry: JournalEntry,
+        _ source: FileSource,
+        _ tree: ContentTree,
+        on node: isolated Node
+    ) async throws(JournalError) -> Attachment {
+        (node.contents.external[entry.root], node.contents.errors[entry.root]) = (source, nil)
+        node.handle(.attachment(.pin(entry.root, tree)))
+        defer { node.handle(.attachment(.unpin(entry.root))) }
+        var entry: JournalEntry = entry
+        entry.id = node.secrets.identifier()
+        return try await operations.submit(entry, on: node)
+    }
+
+    /// Fetches an attachment into a folder, and serves it from there; returns its path.
+    ///
+    /// It continues an earlier download, and waits for as long as nobody has the missing chunks.
+    package func download(
+        _ attachment: Attachment,
+        into folder: FilePath,
+        mayRetry: Bool = true,
+        progress: @escaping @Sendable (TransferProgress) -> Void
+    ) async throws -> FilePath {
+        let file: PartialFile = try PartialFile(
+            at: partPath(of: attachment, in: folder),
+            shape: shape(attachment)
+        )
+        let reporter: TransferReporter = TransferReporter()
+        let updates: MailboxSequence<TransferProgress> = reporter.mailbox.makeSequence()
+        Task { for await update in updates { progress(update) } }
+        defer { reporter.mailbox.finish() }
+        await fetch(attachment, into: file, .resuming, on: node)
+        while true {
+            do throws(JournalError) {
+                try await operations.wait(reporter: reporter, on: node) {
+                    .load($0, attachment.content)
+                }
+                break
+            } catch .noHolder {
+                continue
+            } catch {
+                let cause: ContentSourceError? = await failure(of: attachment)
+                await release(attachment)
+                throw cause ?? error
+            }
+        }
+        // Another program may have changed the file, and an offer of the same content ends the fetch early.
+        guard await isIntact(file, attachment, on: node) else {
+            guard mayRetry else { throw ContentSourceError.changedWhileReading }
+            return try await download(attachment, into: folder, mayRetry: false, progress: progress)
+        }
+        let (path, source) = try await file.deliver(
+            as: attachment.name,
+            isFolder: attachment.fileCount != nil
+        )
+        await node.withHub(of: session.id) { _, node in
+            guard node.contents.external[attachment.content] as? PartialFile === file else {
+                return
+            }
+            node.contents.external[attachment.content] = source
+        }
+        return path
+    }
+
+    /// Where a download is until it is complete; nodes that share a folder have different ones.
+    package func partPath(of attachment: Attachment, in folder: FilePath) -> FilePath {
+        folder
+            / FilePath(
+                ".huddle-\(String(attachment.content.words.0 ^ node.id.words.0, radix: 16)).part"
+            )
+    }
+
+    /// Whether this node has all of an attachment, or its sender is present.
+    package func isAvailable(_ attachment: Attachment) async -> Bool {
+        await node.withHub(of: session.id) { _, node in
+            node.engine.attachments.holding(attachment.content) == .all
+                || node.participants(of: session.id).contains {
+                    $0.node == attachment.sender && $0.isPresent
+                }
+        }
+    }
+
+    /// Serves an attachment again after a restart, if the source still has its content.
+    package func serve(
+        _ attachment: Attachment,
+        from source: FileSource
+    ) async throws(ContentSourceError) {
+        guard source.shape.size == attachment.size,
+            case let (content, tree) = try await source.hash(progress: { _ in }),
+            content == attachment.content
+        else { throw .changedWhileReading }
+        await node.withHub(of: session.id) { _, node in
+            node.contents.external[content] = source
+            node.handle(.attachment(.pin(content, tree)))
+            node.handle(.attachment(.unpin(content)))
+        }
+    }
+
+    /// Begins to fetch an attachment on demand, into a cache of at most `capacity` bytes.
+    package func stream(_ attachment: Attachment, capacity: Int) async throws -> ContentStream {
+        let cache: StreamCache = try StreamCache(
+            shape: shape(attachment),
+            capacity: capacity / ContentLimits.chunkBytes,
+            in: node.configuration.places.contents
+        )
+        await fetch(attachment, into: cache, .streaming(from: 0, reader: node.id), on: node)
+        return ContentStream(attachment: attachment, cache: cache, node: node)
+    }
+
+    /// Stops fetching and serving an attachment.
+    package func release(_ attachment: Attachment) async {
+        await node.handle(.attachment(.storageFailed(attachment.content)))
+    }
+
+    /// Why this node has stopped fetching or serving an attachment, if its storage failed.
+    package func failure(of attachment: Attachment) async -> ContentSourceError? {
+        await node.withHub(of: session.id) { _, node in node.contents.errors[attachment.content] }
+    }
+
+    private func shape(_ attachment: Attachment) throws(JournalError) -> ContentShape {
+        guard let shape = ContentShape(size: attachment.size) else { throw .badManifest }
+        return shape
+    }
+
+    private func fetch(
+        _ attachment: Attachment,
+        into storage: any ChunkStorage,
+        _ mode: FetchMode,
+        on node: isolated Node
+    ) {
+        let content: ContentID = attachment.content
+        // Whatever is held already is in other storage.
+        node.handle(.attachment(.storageFailed(content)))
+        node.handle(.attachment(.fetch(content, mode)))
+        (node.contents.external[content], node.contents.errors[content]) = (storage, nil)
+    }
+
+    private func isIntact(
+        _ file: PartialFile,
+        _ attachment: Attachment,
+        on node: isolated Node
+    ) async -> Bool {
+        guard let tree = node.engine.attachments.tree(of: attachment.content) else { return false }
+        return await file.verifiedChunks(of: tree).count == tree.shape.chunks
+    }
+}
+
+/// An attachment that is fetched as it is read.
+package struct ContentStream: Sendable {
+    package let attachment: Attachment
+    let cache: StreamCache
+    let node: Node
+
+    /// Returns the bytes from `offset` to the end of their chunk, or `nil` if they have not arrived.
+    ///
+    /// Either way, the chunks from there on are fetched next.
+    package func read(at offset: UInt64) throws(FileError) -> ArraySlice<UInt8>? {
+        let (chunk, start) = Int(offset).quotientAndRemainder(dividingBy: ContentLimits.chunkBytes)
+        let bytes: [UInt8]? = try cache.read(chunk: chunk)
+        if bytes == nil || chunk % 8 == 0 {
+            Task(executorPreference: node.loop) { await fetch(from: chunk, on: node) }
+        }
+        return bytes?[start...]
+    }
+
+    private func fetch(from chunk: Int, on node: isolated Node) {
+        guard node.contents.external[attachment.content] as? StreamCache === cache else { return }
+        node.handle(
+            .attachment(.fetch(attachment.content, .streaming(from: chunk, reader: node.id)))
+        )
+    }
+}
+
+extension ContentSourceError: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .tooLarge(let size, let limit): "it has \(size) bytes; the limit is \(limit)"
+        case .tooManyFiles(let limit): "it has too many files; the limit is \(limit)"
+        case .badManifest: "its list of files is invalid or leads out of the folder"
+        case .changedWhileReading: "it has changed or gone since it was read"
+        case .cancelled: "it was cancelled"
+        case .system(let error): error.description
+        }
+    }
+}
