@@ -85,6 +85,7 @@ let package = Package(
         // Without `pkgConfig`, which would warn library users about packages that only the CLI needs.
         .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
         .systemLibrary(name: "CMicrohttpd", path: "Sources/System/CMicrohttpd"),
+        .systemLibrary(name: "CSystemd", path: "Sources/System/CSystemd"),
         .systemLibrary(name: "CSQLite", path: "Sources/System/CSQLite"),
         .target(
             name: "CBuildInfo",
@@ -138,10 +139,14 @@ let package = Package(
         layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus"]),
         layer("CLI/HuddleConsole", ["Huddle", "MeshWire"]),
         layer(
+            "CLI/HuddleDesktop",
+            ["CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire"]
+        ),
+        layer(
             "CLI/HuddleControl",
             [
                 "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
-                "MeshCrypto", "MessageCoding", "MeshWire",
+                "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
             ]
         ),
         layer(
@@ -167,7 +172,8 @@ let package = Package(
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
-                "HuddleSQLite", "CBuildInfo", "CMicrohttpd", "CQREncode",
+                "HuddleDesktop", "HuddleSQLite", "MeshContent", "CBuildInfo", "CMicrohttpd",
+                "CQREncode",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -176,7 +182,7 @@ let package = Package(
         // What the machine shows and plays.
         layer(
             "API/HuddleMedia",
-            ["Huddle", "MeshPlayback", "MeshNet", "MeshTimeline", "MeshWire"]
+            ["Huddle", "MeshPlayback", "MeshNet", "MeshStore", "MeshTimeline", "MeshWire"]
         ),
 
         // Apple's names; nothing above imports them.
@@ -189,7 +195,7 @@ let package = Package(
         layer(
             "Apple/AVFoundation",
             [
-                "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback",
+                "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback", "MeshStore",
                 "MeshTimeline", "MeshWire",
             ],
             classic + [.strictMemorySafety()]
@@ -282,7 +288,7 @@ let package = Package(
             "CommandTests",
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite",
-                "HuddleCommand", "HuddleMedia", "Huddle", "MeshFaults", "MeshTransport",
+                "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshPlayback",
                 "MeshTimeline", "MeshWire",
             ]
@@ -319,7 +325,10 @@ let package = Package(
         ),
         tests(
             "HuddleMediaTests",
-            ["HuddleMedia", "Huddle", "MeshPlayback", "MeshNet", "MeshTimeline", "MeshWire"]
+            [
+                "HuddleMedia", "Huddle", "MeshPlayback", "MeshNet", "MeshStore", "MeshTimeline",
+                "MeshWire",
+            ]
         ),
         tests(
             "AVFoundationTests",

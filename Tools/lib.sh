@@ -5,9 +5,9 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
-needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libsqlite3-dev pkg-config)
+needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libsqlite3-dev libsystemd-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
-    openssh-server openssh-client nftables procps wireguard-go wireguard-tools)
+    openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi)
 
 # The released commit: the baseline for API compatibility and for which files count as new.
 release=48e4a48
@@ -55,6 +55,9 @@ has_package() {
     libqrencode-dev) pkg-config --exists libqrencode 2>/dev/null || [ -e /usr/include/qrencode.h ] ;;
     libmicrohttpd-dev) pkg-config --exists libmicrohttpd 2>/dev/null || [ -e /usr/include/microhttpd.h ] ;;
     libsqlite3-dev) [ -e /usr/include/sqlite3.h ] || pkg-config --exists sqlite3 2>/dev/null ;;
+    libsystemd-dev) [ -e /usr/include/systemd/sd-bus.h ] ;;
+    python3-dbus) /usr/bin/python3 -c 'import dbus' 2>/dev/null ;;
+    python3-gi) /usr/bin/python3 -c 'import gi' 2>/dev/null ;;
     iproute2) command -v ip ;;
     dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;

@@ -41,6 +41,17 @@ struct CaptureWatchTests {
         #expect(screen.watch.state == .captured)
     }
 
+    @Test("the stream of wlroots' portal is known by its media name")
+    func wlroots() throws {
+        var screen = Screen()
+        let names = #""node.name": "xdg-desktop-portal-wlr", "media.name": "xdpw-stream-a1B2c3""#
+        try screen.hear(
+            Recordings.idle.replacing(#""node.name": "gnome-shell""#, with: names),
+            Recordings.screenLink
+        )
+        #expect(screen.watch.state == .captured)
+    }
+
     @Test("a camera is no screen")
     func camera() throws {
         var screen = Screen()

@@ -149,7 +149,9 @@ struct MPVPlayerTests {
         #expect(kill(first, 0) != 0, "the first was cleared away")
         test.log.clear()
         kill(second, SIGKILL)
-        try await test.log.wait("it gives up") { $0.outputs.contains(.failed(.playerDied)) }
+        try await test.log.wait("it gives up") {
+            $0.outputs.contains(.failed(.playerDied(reason: "")))
+        }
         #expect(await test.player.processID == nil)
         // Somebody wants it again.
         try await test.load(Clips.film)
@@ -205,7 +207,8 @@ struct MPVPlayerTests {
 
     // MARK: Others
 
-    @Test("settings and scripts of the user's mpv have no effect — P5") func hostileConfiguration()
+    @Test("settings and scripts of the user's mpv have no effect in a library's player — P5")
+    func hostileConfiguration()
         async throws
     {
         let home = Clips.folder + "/home"
@@ -285,7 +288,12 @@ struct MPVPlayerTests {
         let keys = test.log.outputs.compactMap { output in
             if case .key(let key) = output { key } else { nil }
         }
-        #expect(keys == [.playPause, .skip(seconds: -5), .slower, .previous, .quit, .playPause])
+        #expect(
+            keys == [
+                .request(.playPause), .request(.skip(-5_000_000_000)), .multiplySpeed(1 / 1.1),
+                .request(.previous), .request(.quit), .request(.playPause),
+            ]
+        )
         #expect(await test.player.processID != nil, "quit is for who watches to do")
         await test.player.end()
     }

@@ -46,32 +46,6 @@ struct UnixSocketTests {
         #expect(error?.isTimeout == true)
     }
 
-    @Test("descriptors come with the bytes that they were sent with, and are open")
-    func descriptors() throws {
-        let scratch = Scratch()
-        defer { scratch.remove() }
-        let listener = try UnixListener(path: "\(scratch.path)/node.sock")
-        let client = try UnixConnection(name: listener.path, isAbstract: false)
-        let server = try Self.accept(listener)
-        var ends: [Int32] = [-1, -1]
-        try #require(pipe(&ends) == 0)
-        defer { close(ends[0]) }
-        client.send(Array("none".utf8))
-        client.send(Array("one".utf8), passing: try PassedDescriptor(taking: ends[1]))
-        client.send(Array("none".utf8))
-        #expect(waitReadable(server.descriptor))
-        var passed: [PassedDescriptor] = []
-        let (bytes, isClosed) = server.receiveBytes(passed: &passed)
-        #expect(String(decoding: bytes, as: UTF8.self) == "noneonenone")
-        #expect(!isClosed && passed.count == 1)
-        // Ours was closed once it was sent; theirs is another number of the same pipe.
-        #expect(write(passed[0].number, "x", 1) == 1)
-        passed = []
-        var room: [UInt8] = [0, 0]
-        #expect(read(ends[0], &room, 2) == 1)
-        #expect(read(ends[0], &room, 2) == 0)
-    }
-
     @Test("the end of either side is seen by the other")
     func ends() throws {
         let scratch = Scratch()

@@ -11,6 +11,10 @@ enum Layers {
         "CQREncode": [],
         "CSodium": [],
         "CSQLite": [],
+        "CSystemd": [],
+        "HuddleDesktop": [
+            "CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire",
+        ],
         "HuddleSQLite": ["CSQLite", "Huddle", "MeshConsensus"],
         "MeshWire": [],
         "MeshCrypto": ["CSodium", "MeshWire"],
@@ -43,7 +47,7 @@ enum Layers {
         "HuddleConsole": ["Huddle", "MeshWire"],
         "HuddleControl": [
             "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
-            "MeshCrypto", "MessageCoding", "MeshWire",
+            "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
         ],
         "HuddleLab": [
             "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine", "MeshFaults",
@@ -57,17 +61,21 @@ enum Layers {
         "HuddleCommand": [
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
-            "MeshStore", "MeshFaults", "HuddleSQLite", "CBuildInfo", "CMicrohttpd", "CQREncode",
+            "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "CBuildInfo", "CMicrohttpd",
+            "CQREncode",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
-        "HuddleMedia": ["Huddle", "MeshPlayback", "MeshNet", "MeshTimeline", "MeshWire"],
+        "HuddleMedia": [
+            "Huddle", "MeshPlayback", "MeshNet", "MeshStore", "MeshTimeline", "MeshWire",
+        ],
         "Examples": ["GroupActivities", "Huddle"],
         "Combine": [],
         "GroupActivities": ["Huddle", "Combine", "CoreTransferable", "MessageCoding", "MeshWire"],
         "CoreTransferable": [],
         "AVFoundation": [
-            "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback", "MeshTimeline",
+            "MeshStore", "GroupActivities", "HuddleMedia", "Huddle", "Combine", "MeshPlayback",
+            "MeshTimeline",
             "MeshWire",
         ],
         "CConcurrency": [],
@@ -79,11 +87,12 @@ enum Layers {
     /// For each module the modules of the system that it may import.
     static let foreignImports: [String: Set<String>] = [
         "MeshNet": ["Glibc", "Synchronization"],
-        "MeshStore": ["Glibc"],
+        "MeshStore": ["Glibc", "Synchronization"],
         "HuddleSQLite": ["Foundation", "Synchronization"],
         "MessageCoding": ["FoundationEssentials"],
         "Huddle": ["FoundationEssentials", "Synchronization"],
         "HuddleConsole": ["Foundation", "Glibc", "Synchronization"],
+        "HuddleDesktop": ["Glibc", "Synchronization"],
         "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
         "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
         "HuddleControl": ["Foundation", "FoundationEssentials"],
@@ -111,8 +120,9 @@ enum Layers {
         ],
         "Glibc": [
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
+            "Sources/System/MeshStore/FilePath.swift",
             "Sources/CLI/HuddleCommand/", "Sources/CLI/HuddleConsole/", "Sources/Lab/HuddleLab/",
-            "Sources/Lab/HuddleBench/",
+            "Sources/Lab/HuddleBench/", "Sources/CLI/HuddleDesktop/",
         ],
     ]
 
@@ -125,7 +135,7 @@ enum Layers {
         "Sources/Core/MeshCrypto/Sodium.swift",
         "Sources/System/MeshNet/LinuxCalls.swift",
         "Sources/System/MeshNet/EventLoop+Executor.swift",
-        "Sources/System/MeshStore/FileCalls.swift",
+        "Sources/System/MeshStore/FileCalls.swift", "Sources/System/MeshStore/FilePath.swift",
         "Sources/API/HuddleTesting/GlobalJobs.swift",
         "Sources/API/HuddleSQLite/SQLiteConnection.swift",
         // The command's own calls of the system: processes, signals, terminal.
@@ -135,6 +145,8 @@ enum Layers {
         "Sources/CLI/HuddleCommand/SourceCommit.swift",
         "Sources/CLI/HuddleCommand/Terminal/QRCode.swift",
         "Sources/CLI/HuddleCommand/Lab/MetricsServer.swift",
+        "Sources/CLI/HuddleCommand/Watch/RangeServer.swift",
+        "Sources/CLI/HuddleDesktop/Bus.swift",
     ]
 
     /// The folders and files whose declarations may be public.

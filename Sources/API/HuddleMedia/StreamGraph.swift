@@ -41,12 +41,12 @@ package struct StreamGraph: Sendable {
 
     /// Cameras are pictures too, of something else: they bear other names (Waybar#1776).
     private static func role(_ info: DumpReader.Object.Info) -> Role? {
-        let name = info.props?["node.name"]?.value ?? ""
+        let names: [String] = ["node.name", "media.name"].compactMap { info.props?[$0]?.value }
         switch info.props?["media.class"]?.value {
         case "Stream/Input/Video": return .reader
         case "Video/Source", "Stream/Output/Video":
             guard info.props?["media.role"]?.value != "Camera" else { return nil }
-            return owners.contains { name.hasPrefix($0) } ? .screen : nil
+            return names.contains { owners.contains(where: $0.hasPrefix) } ? .screen : nil
         default: return nil
         }
     }

@@ -166,6 +166,12 @@ package struct PlayerFollower: Sendable {
                 drift.doubt(now: arrival)
             }
             drift.add(position, at: arrival)
+        case .progressing:
+            player.progressed(at: arrival)
+            isSilent = false
+        case .moved(let position):
+            player.moved(to: position, at: arrival)
+            leaveCourse()
         case .stalled(let isStarved):
             player.isStarved = isStarved
             if !isStarved { drift.doubt(now: arrival) }

@@ -20,6 +20,10 @@ package enum PlayerReport: Hashable, Sendable {
     case position(Int64)
     /// It shows the frame that a load or a seek asked for.
     case restarted
+    /// It plays on, although the picture has not changed.
+    case progressing
+    /// It has made a seek that nobody here asked for, and is at this position.
+    case moved(Int64)
     /// It has nothing to play, or has again.
     case stalled(Bool)
     /// It came to the end of the item, where it stands.

@@ -127,6 +127,12 @@ struct PlayerState: Sendable {
         return true
     }
 
+    mutating func progressed(at now: Instant) { if isRunning, isShowing { lastSign = now } }
+
+    mutating func moved(to position: Int64, at now: Instant) {
+        if isShowing { (self.position, aim, lastSign, isAtEnd) = (position, nil, now, false) }
+    }
+
     mutating func ended(at now: Instant) {
         (isRunning, isAtEnd, lastSign) = (false, true, now)
     }

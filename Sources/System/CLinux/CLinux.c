@@ -138,7 +138,7 @@ static int become(const char *path, char **arguments, char **environment, int co
     }
     // Descriptor 3 may be `connection` itself, with its flag to close.
     int copy = fcntl(connection, F_DUPFD, 4);
-    if (copy < 0 || dup2(copy, 3) < 0 || (prints && dup2(copy, 1) < 0)) return errno;
+    if (copy < 0 || dup2(copy, 3) < 0 || (prints && (dup2(copy, 1) < 0 || dup2(copy, 2) < 0))) return errno;
     if (syscall(SYS_close_range, 4u, ~0u, 4u /* CLOSE_RANGE_CLOEXEC */) < 0) {
         // Kernels before 5.11.
         for (int fd = 4; fd < 1024; fd++) fcntl(fd, F_SETFD, FD_CLOEXEC);
@@ -791,29 +791,6 @@ int linux_unix_connect(const char *path) {
     return fd;
 }
 
-int linux_unix_reach(const char *name, bool is_abstract) {
-    struct sockaddr_un address;
-    int result = unix_address(name, &address);
-    if (result < 0) return result;
-    socklen_t length = sizeof address;
-    if (is_abstract) {
-        // Such a name stands behind a zero byte and ends with the address.
-        size_t count = strlen(name);
-        if (count + 1 > sizeof address.sun_path) return -ENAMETOOLONG;
-        address.sun_path[0] = 0;
-        memcpy(address.sun_path + 1, name, count);
-        length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + count);
-    }
-    int fd = RETRY(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-    if (fd < 0) return fd;
-    result = RETRY(connect(fd, (struct sockaddr *)&address, length));
-    if (result < 0) {
-        close(fd);
-        return result;
-    }
-    return fd;
-}
-
 int linux_unix_accept(int fd) {
     return RETRY(accept4(fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK));
 }
@@ -866,39 +843,6 @@ int64_t linux_read(int fd, uint8_t *bytes, int64_t count) {
 
 int64_t linux_socket_write(int fd, const uint8_t *bytes, int64_t count) {
     return RETRY(send(fd, bytes, (size_t)count, MSG_NOSIGNAL));
-}
-
-int64_t linux_read_passed(int fd, uint8_t *bytes, int64_t count, int *passed, int *passed_count) {
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(LINUX_PASSED_MAXIMUM * sizeof(int))];
-    struct iovec part = {bytes, (size_t)count};
-    struct msghdr message = {
-        .msg_iov = &part, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control,
-    };
-    *passed_count = 0;
-    ssize_t result = RETRY(recvmsg(fd, &message, MSG_CMSG_CLOEXEC));
-    if (result < 0) return result;
-    struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    for (; header; header = CMSG_NXTHDR(&message, header)) {
-        if (header->cmsg_level != SOL_SOCKET || header->cmsg_type != SCM_RIGHTS) continue;
-        size_t size = header->cmsg_len - CMSG_LEN(0);
-        memcpy(passed + *passed_count, CMSG_DATA(header), size);
-        *passed_count += (int)(size / sizeof(int));
-    }
-    return result;
-}
-
-int64_t linux_write_passing(int fd, const uint8_t *bytes, int64_t count, int passed) {
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof passed)] = {0};
-    struct iovec part = {(void *)bytes, (size_t)count};
-    struct msghdr message = {
-        .msg_iov = &part, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control,
-    };
-    struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    header->cmsg_level = SOL_SOCKET;
-    header->cmsg_type = SCM_RIGHTS;
-    header->cmsg_len = CMSG_LEN(sizeof passed);
-    memcpy(CMSG_DATA(header), &passed, sizeof passed);
-    return RETRY(sendmsg(fd, &message, MSG_NOSIGNAL));
 }
 
 // MARK: Files
@@ -1001,12 +945,21 @@ int linux_rewind(int fd) {
 
 int linux_sync(int fd) { return RETRY(fsync(fd)); }
 
+int linux_sync_all(int fd) { return RETRY(syncfs(fd)); }
+
+int linux_compare_versions(const char *left, const char *right) { return strverscmp(left, right); }
+
 int linux_rename(int directory, const char *from, const char *to, bool replace) {
     if (replace) return RETRY(renameat(directory, from, directory, to));
     int result = (int)RETRY(syscall(SYS_renameat2, directory, from, directory, to, RENAME_NOREPLACE));
     if (result != -EINVAL && result != -ENOSYS) return result;
     // File systems without the flag: a hard link does not overwrite either.
     result = RETRY(linkat(directory, from, directory, to, 0));
+    // Directories have no hard links, and FAT has none at all.
+    if (result == -EPERM) {
+        bool is_taken = faccessat(directory, to, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+        return is_taken ? -EEXIST : RETRY(renameat(directory, from, directory, to));
+    }
     if (result >= 0) RETRY(unlinkat(directory, from, 0));
     return result;
 }

@@ -1,6 +1,7 @@
 #pragma once
 #include <microhttpd.h>
 #include <netinet/in.h>
+#include <stdbool.h>
 #include <string.h>
 
 // Swift does not import the cases of these enumerations.
@@ -20,17 +21,27 @@ static inline enum MHD_Result huddle_http_respond(struct MHD_Connection *connect
     return result;
 }
 
+static inline int huddle_http_socket(struct MHD_Connection *connection) {
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+static inline uint16_t huddle_http_port(struct MHD_Daemon *daemon) {
+    return MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
+}
+
 // Swift cannot call the variadic MHD_start_daemon. The address has 4 or 16 bytes, in network order.
-static inline struct MHD_Daemon *huddle_http_start(const uint8_t *address, size_t count, uint16_t port,
+// With `streams`, each connection has a thread that may block, and no timeout.
+static inline struct MHD_Daemon *huddle_http_start(const uint8_t *address, size_t count, uint16_t port, bool streams,
                                                    MHD_AccessHandlerCallback handler, void *context) {
     struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
     struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
     int is_v6 = count == sizeof v6.sin6_addr;
     memcpy(is_v6 ? (void *)&v6.sin6_addr : (void *)&v4.sin_addr, address, count);
-    return MHD_start_daemon(MHD_USE_AUTO_INTERNAL_THREAD | MHD_USE_ITC | (is_v6 ? MHD_USE_IPv6 : 0), port,
+    unsigned flags = (is_v6 ? MHD_USE_IPv6 : 0) | (streams ? MHD_USE_THREAD_PER_CONNECTION : 0);
+    return MHD_start_daemon(MHD_USE_AUTO_INTERNAL_THREAD | MHD_USE_ITC | flags, port,
                             NULL, NULL, handler, context,
                             MHD_OPTION_SOCK_ADDR, is_v6 ? (void *)&v6 : (void *)&v4,
                             MHD_OPTION_CONNECTION_LIMIT, 32u,
-                            MHD_OPTION_CONNECTION_TIMEOUT, 10u,
+                            MHD_OPTION_CONNECTION_TIMEOUT, streams ? 0u : 10u,
                             MHD_OPTION_END);
 }

@@ -15,16 +15,3 @@ package struct Descriptor: ~Copyable, Sendable {
         _ = linux_close(number)
     }
 }
-
-/// A descriptor that one process passes to another over a Unix socket; closed with its last reference.
-package final class PassedDescriptor: Sendable {
-    private let descriptor: Descriptor
-
-    /// Takes over an open descriptor; throws if the number is that of an error.
-    package init(taking number: Int32) throws(SystemError) {
-        descriptor = try Descriptor("recvmsg", number)
-    }
-
-    /// The number the kernel knows it by.
-    package var number: Int32 { descriptor.number }
-}

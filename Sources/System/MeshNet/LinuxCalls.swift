@@ -168,56 +168,10 @@ func writeBytes(_ descriptor: Int32, _ bytes: ArraySlice<UInt8>) -> Int {
     }
 }
 
-/// Like ``readBytes(_:limit:appendingTo:)``, and takes the descriptors that came along.
-func readBytes(
-    _ descriptor: Int32,
-    limit: Int,
-    appendingTo bytes: inout [UInt8],
-    passed: inout [PassedDescriptor]
-) -> Int {
-    var result: Int64 = 0
-    var count: Int32 = 0
-    let chunk = unsafe [UInt8](unsafeUninitializedCapacity: limit) { buffer, used in
-        let numbers = unsafe [Int32](
-            unsafeUninitializedCapacity: Int(LINUX_PASSED_MAXIMUM)
-        ) { numbers, found in
-            result = unsafe linux_read_passed(
-                descriptor,
-                buffer.baseAddress,
-                Int64(limit),
-                numbers.baseAddress,
-                &count
-            )
-            found = Int(count)
-        }
-        for number in numbers {
-            // Only a negative number is refused, and the kernel hands out none.
-            if let descriptor = try? PassedDescriptor(taking: number) { passed.append(descriptor) }
-        }
-        used = max(0, Int(result))
-    }
-    bytes.append(contentsOf: chunk)
-    return Int(result)
-}
-
-/// Like ``writeBytes(_:_:)``, and passes a copy of a descriptor along.
-func writeBytes(_ descriptor: Int32, _ bytes: ArraySlice<UInt8>, passing passed: Int32) -> Int {
-    guard !bytes.isEmpty else { return 0 }
-    return unsafe bytes.withUnsafeBufferPointer { buffer in
-        unsafe Int(
-            linux_write_passing(descriptor, buffer.baseAddress, Int64(buffer.count), passed)
-        )
-    }
-}
-
 /// `socket`, `bind` and `listen` at a path.
 func listenUnix(_ path: String) -> Int32 { unsafe linux_unix_listen(path) }
 /// `socket` and `connect` to a path.
 func connectUnix(_ path: String) -> Int32 { unsafe linux_unix_connect(path) }
-/// `socket` and `connect` to a path or an abstract name, without waiting.
-func reachUnix(_ name: String, isAbstract: Bool) -> Int32 {
-    unsafe linux_unix_reach(name, isAbstract)
-}
 /// `unlink`.
 func unlink(_ path: String) -> Int32 { unsafe linux_unlink(Int32(LINUX_AT_CWD), path) }
 /// `mkdir` with mode 0700.

@@ -24,8 +24,6 @@ package final class UnixConnection {
     private var input: [UInt8] = []
     private var output: [UInt8] = []
     private var outputStart = 0
-    /// What goes along with the byte at each offset of the output, in their order.
-    private var passing: [(offset: Int, descriptor: PassedDescriptor)] = []
     private var isBroken = false
 
     init(_ socket: consuming Descriptor) {
@@ -37,11 +35,6 @@ package final class UnixConnection {
         let socket = try Descriptor("connect", connectUnix(path))
         try checked("fcntl", linux_set_nonblocking(socket.number, true))
         self.init(socket)
-    }
-
-    /// Connects to a path, or to an abstract name, which is no file, without waiting for a busy listener.
-    package convenience init(name: String, isAbstract: Bool) throws(SystemError) {
-        self.init(try Descriptor("connect", reachUnix(name, isAbstract: isAbstract)))
     }
 
     /// The descriptor, for ``EventLoop/register(_:readable:writable:handler:)``.
@@ -85,23 +78,6 @@ package final class UnixConnection {
         return (bytes, false)
     }
 
-    /// Like ``receiveBytes()``, and takes the descriptors that the other end passed, in their order.
-    package func receiveBytes(passed: inout [PassedDescriptor]) -> (bytes: [UInt8], isClosed: Bool)
-    {
-        var bytes: [UInt8] = []
-        for _ in 0..<4 {
-            let count = readBytes(
-                socket.number,
-                limit: 64 << 10,
-                appendingTo: &bytes,
-                passed: &passed
-            )
-            if -count == Int(SystemError.Code.again) { break }
-            guard count > 0 else { return (bytes, true) }
-        }
-        return (bytes, false)
-    }
-
     private func cutLines(from searched: Int, into lines: inout [[UInt8]]) {
         var start = 0
         var position = searched
@@ -124,15 +100,6 @@ package final class UnixConnection {
         return flush()
     }
 
-    /// Sends bytes as they are, and a descriptor along with the first of them; else like ``send(line:)``.
-    @discardableResult
-    package func send(_ bytes: [UInt8], passing descriptor: PassedDescriptor? = nil) -> Bool {
-        guard hasRoom(for: bytes.count) else { return false }
-        if let descriptor, !bytes.isEmpty { passing.append((output.count, descriptor)) }
-        output.append(contentsOf: bytes)
-        return flush()
-    }
-
     private func hasRoom(for count: Int) -> Bool {
         if output.count - outputStart + count >= Self.waitingBytes { isBroken = true }
         return !isBroken
@@ -142,7 +109,7 @@ package final class UnixConnection {
     @discardableResult
     package func flush() -> Bool {
         while wantsToWrite {
-            let count = writeNext()
+            let count = writeBytes(socket.number, output[outputStart...])
             guard count > 0 else {
                 isBroken = -count != Int(SystemError.Code.again)
                 break
@@ -154,24 +121,6 @@ package final class UnixConnection {
             outputStart = 0
         }
         return !isBroken
-    }
-
-    /// Writes up to the next byte that a descriptor goes along with.
-    private func writeNext() -> Int {
-        guard let next = passing.first else {
-            return writeBytes(socket.number, output[outputStart...])
-        }
-        guard next.offset == outputStart else {
-            return writeBytes(socket.number, output[outputStart..<next.offset])
-        }
-        let end = passing.count > 1 ? passing[1].offset : output.count
-        let count = writeBytes(
-            socket.number,
-            output[outputStart..<end],
-            passing: next.descriptor.number
-        )
-        if count > 0 { passing.removeFirst() }
-        return count
     }
 
     /// The process at the other end, for the log.

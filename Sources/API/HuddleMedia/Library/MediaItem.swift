@@ -1,12 +1,13 @@
 import Foundation
 package import Huddle
+package import MeshStore
 package import MeshTimeline
 package import MeshWire
 
 /// Something that this node can play: its own copy of what a session watches, or an address that all can open.
 package struct MediaItem: Hashable, Sendable {
     /// What the player opens.
-    package let source: PlayerSource
+    package var source: PlayerSource
     /// What people are shown.
     package let title: String
     /// The name to compare with peers' copies; empty for a URL that has none.
@@ -31,13 +32,13 @@ package struct MediaItem: Hashable, Sendable {
     ///   - isPrivate: Whether the others are told nothing but the duration.
     /// - Throws: ``MediaItemError`` if it cannot be read.
     package init(
-        file path: String,
+        file path: FilePath,
         in port: PlaybackPort,
         isPrivate: Bool = false
     ) async throws(MediaItemError) {
         let (sample, byteCount, changed) = try Self.sample(path)
         guard let fingerprint = await port.fingerprint(of: sample) else { throw .noRoom }
-        let name = (path as NSString).lastPathComponent
+        let name: String = path.name.description
         source = PlayerSource(file: path)
         title = SafeText.clean(name, toBytes: ItemCard.titleBytes)
         fileName = title
@@ -69,6 +70,20 @@ package struct MediaItem: Hashable, Sendable {
         isGrowing = false
     }
 
+    package init(
+        _ target: MediaTarget,
+        in port: PlaybackPort,
+        isPrivate: Bool
+    ) async throws(MediaItemError) {
+        switch target {
+        case .address(let address):
+            try await self.init(address: address, in: port, isPrivate: isPrivate)
+        case .file(let path, let subtitles):
+            try await self.init(file: path, in: port, isPrivate: isPrivate)
+            source.subtitles = subtitles.map { PlayerSource(file: $0) }
+        }
+    }
+
     /// Returns the player's source for a URL, or throws if the URL is not supported.
     @discardableResult
     package static func check(address: String) throws(MediaItemError) -> PlayerSource {
@@ -77,11 +92,6 @@ package struct MediaItem: Hashable, Sendable {
         } catch {
             throw .refused(RedactedURL(address).text)
         }
-    }
-
-    /// Throws if a file cannot be played, as far as that shows without a player.
-    package static func check(file path: String) throws(MediaItemError) {
-        _ = try sample(path)
     }
 
     private static func privateIdentifier() -> ItemID {
@@ -95,32 +105,23 @@ package struct MediaItem: Hashable, Sendable {
 
     /// Size and parts of a file: equal films have equal ones, whatever they are called.
     private static func sample(
-        _ path: String
+        _ path: FilePath
     ) throws(MediaItemError) -> (bytes: [UInt8], byteCount: UInt64, changed: Date) {
-        do {
-            let attributes = try FileManager.default.attributesOfItem(atPath: path)
-            guard attributes[.type] as? FileAttributeType != .typeDirectory else {
-                throw MediaItemError.directory(path)
+        do throws(FileError) {
+            let file: FilePath = try path.resolved()
+            if case .file(let size, let seconds) = try file.kind(), size > 0 {
+                var writer = ByteWriter()
+                writer.write(size)
+                let part = UInt64(sampleBytes)
+                for start in [0, size / 2, size > part ? size - part : 0] {
+                    writer.write(try file.read(sampleBytes, at: start))
+                }
+                return (writer.bytes, size, Date(timeIntervalSince1970: Double(seconds)))
             }
-            let file = try FileHandle(forReadingFrom: URL(filePath: path))
-            defer { try? file.close() }
-            let size = try file.seekToEnd()
-            guard size > 0 else { throw MediaItemError.empty(path) }
-            var writer = ByteWriter()
-            writer.write(size)
-            let part = UInt64(sampleBytes)
-            for start in [0, size / 2, size > part ? size - part : 0] {
-                try file.seek(toOffset: start)
-                writer.write(Array(try file.read(upToCount: sampleBytes) ?? Data()))
-            }
-            return (writer.bytes, size, attributes[.modificationDate] as? Date ?? .distantPast)
-        } catch let error as MediaItemError {
-            throw error
         } catch {
-            let code = (error as? CocoaError)?.code
-            let isMissing = code == .fileReadNoSuchFile || code == .fileNoSuchFile
-            throw .unreadable(path, isMissing ? "no such file" : "cannot read the file")
+            throw MediaItemError(error, path)
         }
+        throw .empty("\(path)")
     }
 }
 
@@ -130,10 +131,19 @@ package enum MediaItemError: Error, Hashable, Sendable {
     case unreadable(String, String)
     /// It has no byte.
     case empty(String)
-    /// It is a folder.
-    case directory(String)
+    /// A folder or a playlist names nothing that can be played.
+    case noMedia(String)
+    /// There are more items than a playlist holds.
+    case tooMany(limit: Int)
     /// It is neither `http` nor `https`.
     case refused(String)
     /// This node is in no room.
     case noRoom
+
+    init(_ error: FileError, _ path: FilePath) {
+        self = .unreadable(
+            "\(path)",
+            error.code == ENOENT ? "no such file" : "cannot read the file"
+        )
+    }
 }

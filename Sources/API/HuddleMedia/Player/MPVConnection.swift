@@ -47,9 +47,9 @@ package struct MPVConnection: Sendable {
     // MARK: To mpv
 
     /// A command and its arguments as a line to be sent, and the number that its reply will bear.
-    package mutating func request(_ command: [JSON]) -> (number: Int64, line: [UInt8]) {
+    package mutating func request(_ command: JSON) -> (number: Int64, line: [UInt8]) {
         lastRequest += 1
-        let request: JSON = ["command": .array(command), "request_id": .integer(lastRequest)]
+        let request: JSON = ["command": command, "request_id": .integer(lastRequest)]
         return (lastRequest, Array(request.description.utf8))
     }
 

@@ -33,10 +33,21 @@ extension MPVPlayer {
         case .position:
             if progress == .shown { report(position: value, now) }
         case .end:
-            if value.flag == true { changed("eof-reached", value, now) }
+            if value.flag == true, !isAtEnd || !isPaused { changed("eof-reached", value, now) }
+        case .bindings: updateWindow { $0.bind(value, addsKeys: options.hasGroupKeys) }
+        case .landing: landed(at: Self.itemTime(value), now)
+        case .probe(let name):
+            if monitor.record(name, value), progress == .shown, !isPaused {
+                tell(.report(.progressing), now)
+            }
+        case .control(let name, let count): checkControl(name, value, after: count, now)
         case .failure(let number, let reason):
             guard source != nil, number >= entry, !pending.values.contains(.load) else { return }
-            fail(loggedError ?? .cannotPlay(reason: SafeText.clean(reason, toBytes: 400)), now)
+            let detail: String = lastMessage.isEmpty ? "" : " (\(lastMessage))"
+            fail(
+                loggedError ?? .cannotPlay(reason: SafeText.clean(reason + detail, toBytes: 400)),
+                now
+            )
         }
     }
 
@@ -50,17 +61,27 @@ extension MPVPlayer {
         case .seek:
             // There is nothing to seek in, or not yet: the frame that is shown stays.
             if progress == .asked { progress = .shown }
-        case .failure: answered(purpose, .null, now)
-        case .version, .position, .end: break
+        case .failure, .landing, .probe: answered(purpose, .null, now)
+        case .version, .position, .end, .bindings, .control: break
         }
     }
 
     private func happened(_ name: String, _ fields: JSON, _ now: Instant) {
         switch name {
-        case "start-file": startedEntry = fields["playlist_entry_id"]?.whole ?? 0
+        case "start-file":
+            startedEntry = fields["playlist_entry_id"]?.whole ?? 0
+            // A script or a dropped file has replaced the item.
+            if startedEntry != entry, !pending.values.contains(.load) { ask(["stop"]) }
+        case "shutdown": isQuitting = true
+        case "seek" where progress == .shown:
+            // At the end of a file, mpv follows our seek with one to the last frame.
+            progress = .foreign(isByUser: now - restartedAt > .milliseconds(150))
+        case "playback-restart"
+        where progress == .foreign(isByUser: true) || progress == .foreign(isByUser: false):
+            ask(["get_property", "time-pos"], for: .landing)
         case "file-loaded":
             // Of an item that another has replaced meanwhile.
-            guard startedEntry >= entry, !pending.values.contains(.load) else { return }
+            guard startedEntry == entry, !pending.values.contains(.load) else { return }
             facts = [:]
             for fact in Fact.allCases {
                 ask(["get_property", .string(fact.rawValue)], for: .fact(fact))
@@ -71,19 +92,32 @@ extension MPVPlayer {
                 isRestartHeld = true
                 return
             }
-            restarted(now)
+            guard seekTarget != nil, isUnindexed else { return restarted(now) }
+            ask(["get_property", "time-pos"], for: .landing)
         case "end-file":
             let number = fields["playlist_entry_id"]?.whole ?? entry
-            guard fields["reason"]?.text == "error", number >= entry,
-                !pending.values.contains(.load)
-            else { return }
-            let reason = fields["file_error"]?.text ?? "the source is unreadable"
+            let cause: String = fields["reason"]?.text ?? ""
+            if cause == "quit" { isQuitting = true }
+            guard !isQuitting, number == entry, !pending.values.contains(.load) else { return }
+            let reason: String =
+                fields["file_error"]?.text
+                ?? (cause == "redirect"
+                    ? "it is a playlist of an unsupported kind" : "the player has closed it")
             // mpv sends queued events before queued log messages.
             ask(["client_name"], for: .failure(entry: number, reason: reason))
         case "log-message":
-            guard let line = fields["text"]?.text?.prefixMatch(of: /(tls|https?): (.*)/) else {
-                return
+            let text: String = fields["text"]?.text ?? ""
+            if ["error", "fatal"].contains(fields["level"]?.text),
+                lastMessage.isEmpty || progress == .shown
+            {
+                // The location may hold a password or a token.
+                lastMessage = SafeText.clean(
+                    text.replacing(/\w+:\/\/\S+/, with: "the URL"),
+                    toBytes: 200
+                )
             }
+            guard let line = text.prefixMatch(of: /(tls|https?|tcp): (.*)/) else { return }
+            hasNetworkError = true
             let reason = SafeText.clean(String(line.2), toBytes: 200)
             if line.1 == "tls", reason.lowercased().contains("certificate") {
                 loggedError = .untrustedCertificate(reason)
@@ -92,12 +126,67 @@ extension MPVPlayer {
             }
         case "client-message":
             let words = (fields["args"]?.elements ?? []).compactMap(\.text)
-            guard words.count == 2, words[0] == "huddle", let key = PlayerKey(verb: words[1]) else {
-                return
-            }
-            tell(.key(key), now)
+            if let output = updateWindow({ $0.handle(words) }) { tell(output, now) }
         default: break
         }
+    }
+
+    /// Whether the container has no index, so that a seek can miss the key frame before its target.
+    private var isUnindexed: Bool {
+        ["mpegts", "mpeg", "hls", "mpegvideo"].contains(facts[.format]?.text)
+    }
+
+    private func landed(at time: Int64?, _ now: Instant) {
+        guard case .foreign(let isByUser) = progress else {
+            guard progress == .underway else { return }
+            guard let time, let seekTarget, time - seekTarget > 100_000_000, seekOffset < 16 else {
+                return restarted(now)
+            }
+            seekOffset = max(seekOffset * 2, 1)
+            ask(["set_property", "hr-seek-demuxer-offset", .count(seekOffset)])
+            return perform(.seek(seekTarget, isExact: true))
+        }
+        progress = .shown
+        guard let time else { return }
+        // A change of tracks also seeks, but to where the player is.
+        let isElsewhere: Bool =
+            abs(time - (position ?? time)) > (isPaused ? 100_000_000 : 500_000_000)
+        if isByUser, isElsewhere, !isAtEnd { tell(.userSeek(time), now) }
+        position = time
+        tell(.report(.moved(time)), now)
+        if isAtEnd { reachedEnd(now) }
+    }
+
+    /// Undoes a change of `pause` or `speed` that was not ours, and passes it on as a request.
+    private func checkControl(_ name: String, _ value: JSON, after count: Int, _ now: Instant) {
+        guard count == controlCount else { return changed(name, value, now) }
+        let request: MediaRequest
+        if name == "speed", let new = value.double, abs(new - speed) > 1e-4 {
+            control(name, .number(speed))
+            request = .rate(PlayerKey.rate(new))
+        } else if name == "pause", value.flag == true, isAtEnd {
+            // mpv pauses by itself at the end, also when it was just told to run on from there.
+            isPaused = true
+            if progress == .shown { reachedEnd(now) }
+            return
+        } else if name == "pause", value.flag == !isPaused {
+            control(name, .bool(isPaused))
+            request = isPaused ? .play : .pause
+        } else {
+            return
+        }
+        // While an item loads, the change comes from a profile or a script.
+        if facts.count == Fact.allCases.count, position != nil {
+            tell(.key(.request(request)), now)
+        }
+    }
+
+    private func reachedEnd(_ now: Instant) {
+        let duration: Int64 = Self.itemTime(facts[.duration] ?? .null) ?? 0
+        guard hasNetworkError, duration - (position ?? seekTarget ?? 0) > 2_000_000_000 else {
+            return tell(.report(.ended), now)
+        }
+        fail(.cannotPlay(reason: "the connection to its server has failed"), now)
     }
 
     /// Tells what the item is like once all is known.
@@ -116,7 +205,7 @@ extension MPVPlayer {
     }
 
     private func restarted(_ now: Instant) {
-        progress = .shown
+        (progress, restartedAt) = (.shown, now)
         position = nil
         tell(.report(.restarted), now)
         // A frame that stands is told once, and may have been, as the target, before it was shown.
@@ -127,13 +216,13 @@ extension MPVPlayer {
         switch property {
         case "time-pos":
             if progress == .shown { report(position: value, now) }
-        case "pause":
-            isPaused = value.flag ?? isPaused
-            // Told to run on from the end, mpv stops again.
-            if isPaused, isAtEnd, progress == .shown { tell(.report(.ended), now) }
+        case "pause", "speed":
+            // Replies come in order, so these show whether the value differs from what was set last.
+            if property == "pause" { ask(["get_property", "eof-reached"], for: .end) }
+            ask(["get_property", .string(property)], for: .control(property, after: controlCount))
         case "eof-reached":
             isAtEnd = value.flag ?? false
-            if isAtEnd, progress == .shown { tell(.report(.ended), now) }
+            if isAtEnd, progress == .shown { reachedEnd(now) }
         case "paused-for-cache":
             guard let isStalled = value.flag, isStalled != self.isStalled else { return }
             self.isStalled = isStalled
@@ -149,6 +238,7 @@ extension MPVPlayer {
     private func report(position: JSON, _ now: Instant) {
         guard let time = Self.itemTime(position), time != self.position else { return }
         self.position = time
+        monitor.noteFrame(now: now)
         tell(.report(.position(time)), now)
     }
 

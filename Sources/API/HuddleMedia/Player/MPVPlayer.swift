@@ -18,6 +18,12 @@ package actor MPVPlayer {
         case report(PlayerReport)
         /// A person pressed a key in its window.
         case key(PlayerKey)
+        /// A person typed a chat message in its window.
+        case chat(String)
+        /// A person used its seek bar, or another control that seeks; it is now at this position.
+        case userSeek(Int64)
+        /// It has stopped answering, or answers again.
+        case responsive(Bool)
         /// Its volume, in percent, or whether it is muted changed by a key.
         case volume(Double, isMuted: Bool)
         /// It does not play, for this reason; another ``load(_:)`` may help.
@@ -35,6 +41,13 @@ package actor MPVPlayer {
         case position
         /// Whether there is anything left to play.
         case end
+        case bindings
+        /// Where a seek has ended.
+        case landing
+        /// One of the ``ProgressMonitor``'s properties.
+        case probe(String)
+        /// A controlled property, read after so many of our own changes.
+        case control(String, after: Int)
         /// A round trip after a failed load, during which the log messages with the cause arrive.
         case failure(entry: Int64, reason: String)
     }
@@ -46,6 +59,7 @@ package actor MPVPlayer {
         case isCover = "current-tracks/video/albumart"
         case isSeekable = "seekable"
         case isPartlySeekable = "partially-seekable"
+        case format = "file-format"
     }
 
     /// How far an item or a seek has come; mpv reports positions that are wishes until it is done.
@@ -58,6 +72,8 @@ package actor MPVPlayer {
         case underway
         /// The frame is shown.
         case shown
+        /// A seek that nobody here asked for is under way.
+        case foreign(isByUser: Bool)
     }
 
     /// The thread that it lives on.
@@ -90,7 +106,25 @@ package actor MPVPlayer {
     var isRestartHeld = false
     /// The network error that mpv logged for the current item, if any.
     var loggedError: PlayerError?
+    /// The last error message that mpv logged.
+    var lastMessage: String = ""
+    /// Whether the connection to the item's server has failed since the last seek.
+    var hasNetworkError: Bool = false
+    /// What it was told last, and how often it was told.
     var isPaused = true
+    var speed: Double = 1
+    var controlCount: Int = 0
+    /// The target of our last seek, and when that ended.
+    var seekTarget: Int64?
+    var restartedAt: Instant = .zero
+    /// How many seconds before its target a seek starts to read, in a file without an index.
+    var seekOffset: Int = 0
+    var window: PlayerWindow = PlayerWindow()
+    var monitor: ProgressMonitor = ProgressMonitor()
+    /// Whether it is ending because its user wants that.
+    var isQuitting: Bool = false
+    private var isResponsive: Bool = true
+    private var timer: LoopTimer?
     /// Whether it has nothing to play, as was told.
     var isStalled = false
     /// The position that was told last, since the last restart.
@@ -132,6 +166,7 @@ package actor MPVPlayer {
     }
 
     isolated deinit {
+        if let timer { loop.remove(timer) }
         stop {}
     }
 
@@ -150,6 +185,7 @@ package actor MPVPlayer {
         (isAtEnd, isStalled) = (false, false)
         progress = .empty
         (entry, startedEntry) = (0, 0)
+        (window, monitor, isQuitting, lastMessage) = (PlayerWindow(), ProgressMonitor(), false, "")
         do {
             registration = try loop.register(socket.descriptor) { [weak self] _ in
                 self?.assumeIsolated { $0.receive() }
@@ -163,17 +199,40 @@ package actor MPVPlayer {
         for (number, property) in Self.observed.enumerated() {
             ask(["observe_property", .count(number + 1), .string(property)])
         }
-        for (key, meaning) in PlayerKey.shared {
-            ask(["keybind", .string(key), .string("script-message huddle \"\(meaning.verb)\"")])
-        }
-        for (key, command) in PlayerKey.local {
-            ask(["keybind", .string(key), .string(command)])
-        }
+        ask(["get_property", "input-bindings"], for: .bindings)
+        // Not an option, because a build without Lua would refuse to start.
+        ask(["set_property", "ytdl", false])
+        tick()
     }
 
     private static let observed = [
-        "time-pos", "pause", "eof-reached", "paused-for-cache", "volume", "mute",
+        "time-pos", "pause", "speed", "eof-reached", "paused-for-cache", "volume", "mute",
     ]
+
+    private func tick() {
+        guard process != nil else { return }
+        let now: Instant = loop.now
+        if isGreeted, monitor.takeProbe(isPlaying: !isPaused && progress == .shown, now: now) {
+            for name in ProgressMonitor.properties {
+                ask(["get_property", .string(name)], for: .probe(name))
+            }
+        }
+        if monitor.isResponsive(now: now) != isResponsive {
+            isResponsive.toggle()
+            tell(.responsive(isResponsive), now)
+        }
+        updateWindow { $0.removeExpiredLines(now: now) }
+        let timer: LoopTimer =
+            timer ?? loop.makeTimer { [weak self] in self?.assumeIsolated { $0.tick() } }
+        self.timer = timer
+        loop.arm(timer, at: now + .milliseconds(100))
+    }
+
+    @discardableResult
+    func updateWindow<Result>(_ change: (inout PlayerWindow) -> Result) -> Result {
+        defer { for command in window.takeCommands() { ask(command) } }
+        return change(&window)
+    }
 
     /// Has the loop say when a socket that was full takes more.
     private func watch(writing: Bool) {
@@ -201,13 +260,14 @@ package actor MPVPlayer {
         let wasGreeted = isGreeted
         stop {}
         tell(.report(.lost), now)
-        guard wasGreeted else {
-            if let version = MPVProcess.version(options, environment), version.isTooOld {
-                return fail(.playerTooOld(version: version.text), now)
-            }
-            return fail(.playerDied, now)
+        guard wasGreeted else { return fail(MPVProcess.diagnose(options, environment), now) }
+        guard !isQuitting else {
+            tell(.key(.request(.quit)), now)
+            return fail(.playerDied(reason: "its window was closed"), now)
         }
-        if let lastCrash, now - lastCrash < Self.crashPause { return fail(.playerDied, now) }
+        if let lastCrash, now - lastCrash < Self.crashPause {
+            return fail(.playerDied(reason: lastMessage), now)
+        }
         lastCrash = now
         do {
             try start()
@@ -252,7 +312,7 @@ package actor MPVPlayer {
 
     /// Has mpv do something; the answer matters if there is a purpose.
     func ask(_ command: [JSON], for purpose: Purpose? = nil) {
-        let (number, line) = connection.request(command)
+        let (number, line) = connection.request(.array(command))
         send(number, line, purpose)
     }
 
@@ -276,7 +336,7 @@ package actor MPVPlayer {
         case .seek(let position, let isExact):
             guard source != nil else { return }
             progress = .asked
-            isRestartHeld = false
+            (isRestartHeld, hasNetworkError, seekTarget) = (false, false, position)
             let seconds = JSON.number(Double(position) / Self.nanoseconds)
             ask(["seek", seconds, isExact ? "absolute+exact" : "absolute+keyframes"], for: .seek)
         case .rate(let rate):
@@ -287,14 +347,20 @@ package actor MPVPlayer {
                 hasPitchCorrection = isChosen
                 ask(["set_property", "audio-pitch-correction", .bool(isChosen)])
             }
-            let speed = Double(rate) / Double(Timeline.normalRate)
-            ask(["set_property", "speed", .number(speed)])
+            speed = Double(rate) / Double(Timeline.normalRate)
+            control("speed", .number(speed))
         }
+    }
+
+    /// Sets a property that the user can change too.
+    func control(_ property: String, _ value: JSON) {
+        controlCount += 1
+        ask(["set_property", .string(property), value])
     }
 
     private func pause(_ isPaused: Bool) {
         self.isPaused = isPaused
-        set("pause", .bool(isPaused))
+        control("pause", .bool(isPaused))
         // A player that a seek brought to the end tells it only to who asks.
         if !isPaused { ask(["get_property", "eof-reached"], for: .end) }
     }
@@ -315,10 +381,25 @@ package actor MPVPlayer {
         progress = .asked
         facts = [:]
         isRestartHeld = false
-        loggedError = nil
+        (loggedError, lastMessage, hasNetworkError, seekTarget, seekOffset) = (
+            nil, "", false, nil, 0
+        )
+        ask(["set_property", "sub-files", .array(source.subtitles.map { .string($0.location) })])
+        var local: [String: String] = ["hr-seek-demuxer-offset": "0"]
         // mpv's own readers follow a cue sheet from the web to files of this machine; FFmpeg's do not.
-        ask(["set_property", "demuxer", source.isRemote ? "lavf" : ""])
-        ask(["loadfile", .string(source.location)], for: .load)
+        if source.isRemote { local["demuxer"] = "lavf" }
+        if source.isUntrusted {
+            // A short read-ahead leaves the host's uplink to the guests that need it now.
+            local.merge(["access-references": "no", "sub-demuxer": "lavf", "cache-secs": "20"]) {
+                $1
+            }
+        }
+        // Named arguments, because their order changed in mpv 0.38.
+        let (number, line) = connection.request([
+            "name": "loadfile", "url": .string(source.location),
+            "options": .object(local.map { JSON.Member($0, .string($1)) }),
+        ])
+        send(number, line, .load)
     }
 
     /// Lets go of what is on.
@@ -332,6 +413,9 @@ package actor MPVPlayer {
     package func show(_ notice: String) {
         ask(["raw", "show-text", .string(SafeText.clean(notice, toBytes: 400)), 3000])
     }
+
+    /// Adds lines to the overlay at the picture's left, for 10 s.
+    package func overlay(_ lines: [String]) { updateWindow { $0.show(lines, now: loop.now) } }
 
     /// How loud it is, in percent; nobody else's affair.
     package func turn(to volume: Double, isMuted: Bool) {

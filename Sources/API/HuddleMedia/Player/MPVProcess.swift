@@ -1,4 +1,5 @@
 import Foundation
+import Huddle
 import MeshNet
 import MeshWire
 
@@ -14,7 +15,11 @@ enum MPVProcess {
         _ options: PlayerOptions,
         environment: [String: String]
     ) throws(PlayerError) -> (process: OwnedProcess, connection: UnixConnection) {
-        var arguments = options.arguments(descriptor: OwnedProcess.childDescriptor)
+        var arguments =
+            options.arguments + ["--input-ipc-client=fd://\(OwnedProcess.childDescriptor)"]
+        var environment: [String: String] = environment
+        // A shared film is served on loopback, and its token must not reach a proxy.
+        environment["no_proxy"] = "127.0.0.1," + (environment["no_proxy"] ?? "")
         // GnuTLS, which Debian's mpv uses, does not read this variable itself.
         if let file = environment["SSL_CERT_FILE"], !file.isEmpty {
             arguments.append("--tls-ca-file=\(file)")
@@ -60,19 +65,33 @@ enum MPVProcess {
         }
     }
 
-    /// The version of a player that ended before it said a word, as it prints it; waits for up to 2 s.
-    ///
-    /// One from before 0.33 does not know the option by which we speak to it.
-    static func version(_ options: PlayerOptions, _ environment: [String: String]) -> MPVVersion? {
-        // A player that cannot even say this has no version that matters.
+    /// Runs a player that has ended before its first reply once more, to read why; waits for up to 2 s.
+    static func diagnose(_ options: PlayerOptions, _ environment: [String: String]) -> PlayerError {
+        let banner: String = output(options, options.leadingArguments + ["--version"], environment)
+        if let version = MPVVersion(banner), version.isTooOld {
+            return .playerTooOld(version: version.text)
+        }
+        let verbose: [String] = options.arguments.filter { $0 != "--terminal=no" }
+        let lines: [Substring] = output(options, verbose + ["--msg-level=all=error"], environment)
+            .split(separator: "\n")
+        return .playerDied(
+            reason: SafeText.clean(lines.prefix(2).joined(separator: " "), toBytes: 400)
+        )
+    }
+
+    private static func output(
+        _ options: PlayerOptions,
+        _ arguments: [String],
+        _ environment: [String: String]
+    ) -> String {
         guard
             let (process, connection) = try? start(
                 options.program,
-                ["--no-config", "--version"],
+                arguments,
                 environment,
                 prints: true
             )
-        else { return nil }
+        else { return "" }
         let deadline = SystemClock.now() + .seconds(2)
         var text: [UInt8] = []
         while SystemClock.now() < deadline, text.count < 1 << 16 {
@@ -83,6 +102,6 @@ enum MPVProcess {
         }
         process.signal(.kill)
         while !process.reap() { _ = waitReadable([], until: SystemClock.now() + .milliseconds(1)) }
-        return MPVVersion(String(decoding: text, as: UTF8.self))
+        return String(decoding: text, as: UTF8.self)
     }
 }

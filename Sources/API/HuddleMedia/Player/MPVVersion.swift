@@ -6,8 +6,8 @@ package struct MPVVersion: Hashable, Comparable, Sendable {
     package var text: String
 
     /// The oldest that was tried with the commands of this module.
-    package static let oldest = "0.35"
-    private static let oldestMinor = 35
+    package static let oldest = "0.34"
+    private static let oldestMinor = 34
 
     /// The version in a text like `mpv 0.35.1 Copyright …`; `nil` if there is none.
     package init?(_ text: String) {

@@ -4,15 +4,15 @@ package enum PlayerError: Error, Hashable, Sendable {
     case playerNotFound(program: String)
     /// It lacks what we need; ``MPVVersion/oldest`` is the oldest that was tried.
     case playerTooOld(version: String)
-    /// It ended by itself, and again after it was started anew.
-    case playerDied
+    /// It ended by itself, and again after it was started anew; with its last error message, if any.
+    case playerDied(reason: String)
     /// It cannot play the item, in its own words.
     case cannotPlay(reason: String)
     /// The server's TLS certificate failed verification, with mpv's reason.
     case untrustedCertificate(String)
     /// An address that no player may be given (``PlayerSource``).
     case sourceRefused(String)
-    /// An option that is not one of ``PlayerOptions/allowed``.
+    /// An option that is one of ``PlayerOptions/required``.
     case optionRefused(name: String)
     /// The system refused something on the way to a player.
     case system(String)
@@ -28,8 +28,9 @@ extension PlayerError: CustomStringConvertible {
                 : "no player was found at \(program)"
         case .playerTooOld(let version):
             "\(version) is too old: \(MPVVersion.oldest) or newer is needed (package mpv)"
-        case .playerDied:
-            "the player exited unexpectedly twice; check that the file plays in mpv directly"
+        case .playerDied(""):
+            "the player exited unexpectedly; check that the file plays in mpv directly"
+        case .playerDied(let reason): "the player exited: \(reason)"
         case .cannotPlay(let reason):
             "cannot play this item: \(reason)"
         case .untrustedCertificate(let reason):
@@ -39,7 +40,7 @@ extension PlayerError: CustomStringConvertible {
         case .sourceRefused(let source):
             "cannot play \(source): only files that you specify and http or https URLs are allowed"
         case .optionRefused(let name):
-            "the player option \(name) is not allowed"
+            "the mpv option '\(name)' cannot be changed, because Huddle sets it"
         case .system(let text):
             "cannot start the player: \(text)"
         }

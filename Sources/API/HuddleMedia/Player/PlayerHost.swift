@@ -21,6 +21,10 @@ package actor PlayerHost {
         case state(PlayerState)
         /// A person pressed a key in the player's window.
         case key(PlayerKey)
+        /// A person typed a chat message in the player's window.
+        case chat(String)
+        /// A seek in the player's window was undone, because the player was not where the others are.
+        case seekIgnored
         /// The room did not take what was wanted.
         case refused(HuddleError)
     }
@@ -52,6 +56,8 @@ package actor PlayerHost {
     private var stall: UInt64?
     private var absence: UInt64?
     private var sleep: UInt64?
+    /// A seek in the player's window, which goes to the group once the user lets go.
+    private var scrub: (token: UInt64, target: Int64, until: Instant)?
 
     /// The loop's thread.
     package nonisolated var unownedExecutor: UnownedSerialExecutor {
@@ -176,19 +182,38 @@ package actor PlayerHost {
         requests.send { $0.ask(.pause(itemTime: $0.place, snaps: snaps)) }
     }
 
-    /// Where all are, as this player shows it; or as the others do, while it stands beside them.
+    /// Where all are, as this player shows it; or as the others do, if it is elsewhere.
     private var place: Int64 {
-        guard !state.isRunning, let target = link.coordinator.target, target.phase == .running,
-            let clock = link.clock
-        else { return follower.position ?? 0 }
-        return target.position(at: clock.session(at: loop.now))
+        let own: Int64 = follower.position ?? 0
+        guard link.coordinator.target != nil, state.isSeekable, let group = groupPosition,
+            !state.isRunning || abs(group - own) > 250_000_000
+        else { return own }
+        return group
     }
+
+    /// Where the group is, even while this player does not follow it.
+    package nonisolated var groupPosition: Int64? {
+        guard let timeline = link.coordinator.view?.timeline else { return nil }
+        guard timeline.phase == .running else { return timeline.itemTime }
+        return link.clock.map { timeline.position(at: $0.session(at: SystemClock.now())) }
+    }
+
+    /// The length of the longest copy in the group, or 0 if none is known.
+    package nonisolated var groupDuration: Int64 {
+        let coordinator: Coordinator = link.coordinator
+        let seats: [PlaybackSeat] =
+            coordinator.view?.state.seats.filter { $0.item == coordinator.item } ?? []
+        return seats.map(\.card.duration).reduce(current.duration, max)
+    }
+
+    /// Opens the item again, without changing what the group does.
+    package nonisolated func reload() { requests.send { _ = await $0.retry() } }
 
     /// Goes to a position, in nanoseconds; what runs runs on from there.
     package nonisolated func seek(to itemTime: Int64, isImmediate: Bool = false) {
         requests.send {
             // Who asks for more than there is wants its end.
-            let end = $0.state.duration > 0 ? $0.state.duration : Timeline.itemTimes.upperBound
+            let end = $0.groupDuration > 0 ? $0.groupDuration : Timeline.itemTimes.upperBound
             let itemTime = min(max(itemTime, 0), end)
             let firstFrame = $0.follower.firstFrame
             $0.ask(.seek(itemTime: itemTime, firstFrame: firstFrame, isImmediate: isImmediate))
@@ -203,6 +228,11 @@ package actor PlayerHost {
     /// Shows a line over the picture for 3 s; whatever it says, it is shown as it is.
     package nonisolated func show(_ notice: String) {
         requests.send { $0.tellPlayer { $0.show(notice) } }
+    }
+
+    /// Adds lines to the overlay at the picture's left, for 10 s.
+    package nonisolated func overlay(_ lines: [String]) {
+        requests.send { $0.tellPlayer { $0.overlay(lines) } }
     }
 
     /// How loud it is, in percent.
@@ -286,6 +316,7 @@ package actor PlayerHost {
         let loadCount = state.loadCount + 1
         state = PlayerState()
         state.loadCount = loadCount
+        if let token = scrub.take()?.token { link.tell { $0.end(token) } }
         (state.stage, state.volume, state.isMuted) = (.loading, volume.0, volume.1)
         follower.load(item)
         publish()
@@ -328,11 +359,30 @@ package actor PlayerHost {
             note(report)
             poll()
         case .key(let key): mailbox.send(.key(key))
+        case .chat(let text): mailbox.send(.chat(text))
+        case .userSeek(let position):
+            noteUserSeek(to: follower.settings.common(position), at: instant)
+        case .responsive(let isResponsive):
+            state.isFrozen = !isResponsive
+            publish()
         case .volume(let volume, let isMuted):
             (state.volume, state.isMuted) = (volume, isMuted)
             publish()
         case .failed(let error): fail(error)
         }
+    }
+
+    private func noteUserSeek(to target: Int64, at instant: Instant) {
+        guard scrub != nil || link.coordinator.target != nil else { return }
+        // mpv does not say whether a seek was relative, and one from the wrong place would rewind everybody.
+        guard
+            scrub != nil || abs((groupPosition ?? state.position) - state.position) < 3_000_000_000
+        else {
+            return mailbox.send(.seekIgnored)
+        }
+        let token: UInt64 = scrub?.token ?? link.tell { $0.begin(.userIsChangingCurrentTime) }
+        follower.follow(nil, now: instant)
+        scrub = (token, max(target, 0), instant + .milliseconds(200))
     }
 
     private func note(_ report: PlayerReport) {
@@ -350,13 +400,15 @@ package actor PlayerHost {
         case .stalled(let isStalled): state.isStalled = isStalled
         case .ended: (state.isAtEnd, state.isRunning) = (true, false)
         case .lost: state.stage = .loading
-        case .position: break
+        case .moved: state.isAtEnd = false
+        case .position, .progressing: break
         }
     }
 
     private func fail(_ error: PlayerError) {
-        state.stage = .failed(error)
+        (state.stage, state.isRunning) = (.failed(error), false)
         follower.load(nil)
+        tellPlayer { $0.perform(.pause) }
         if absence == nil {
             absence = link.tell { $0.begin(.coordinatedPlaybackNotPossible) }
         }
@@ -394,6 +446,11 @@ package actor PlayerHost {
         var outputs: [PlayerFollower.Output] = []
         var deadline = follower.poll(now: now, into: &outputs)
         for output in outputs { take(output) }
+        if let (token, target, until) = scrub, until <= now {
+            scrub = nil
+            link.tell { $0.end(token, proposing: target) }
+        }
+        deadline = earliest(deadline, scrub?.until)
         if clock == nil, link.coordinator.target != nil {
             // The session's clock is asked for when something is on, and nobody says when it is known.
             deadline = min(deadline ?? .distantFuture, now + .milliseconds(20))

@@ -1,90 +1,82 @@
 import MeshTimeline
 import MeshWire
 
-/// What a person asked for by a key, in the player's window or in a terminal: an intent, not a guess from what
-/// the player does.
+/// What a person asked for in the player's window or in a terminal.
 package enum PlayerKey: Hashable, Sendable {
-    /// Run if it stands, stand if it runs.
-    case playPause
+    case request(MediaRequest)
     /// Stand while the others go on, or go where they are.
     case pauseAlone
-    /// Move by so many seconds.
-    case skip(seconds: Int)
     /// Move by so many frames, where it stands.
     case step(frames: Int)
-    /// A tenth faster or slower.
-    case faster, slower
-    /// The speed that the item was made for.
-    case normalRate
-    /// Another entry of the playlist.
-    case next, previous
-    /// No more of it.
-    case quit
+    case multiplySpeed(Double)
+    /// Return to where the last seek began.
+    case undo
+    case chat, help
 
-    /// The keys of mpv's names, and what each means to everybody.
-    static let shared: KeyValuePairs<String, PlayerKey> = [
-        "SPACE": .playPause, "p": .playPause, "PLAYPAUSE": .playPause, "P": .pauseAlone,
-        "LEFT": .skip(seconds: -5), "RIGHT": .skip(seconds: 5),
-        "DOWN": .skip(seconds: -60), "UP": .skip(seconds: 60),
-        ",": .step(frames: -1), ".": .step(frames: 1),
-        "[": .slower, "]": .faster, "BS": .normalRate,
-        "<": .previous, ">": .next, "PREV": .previous, "NEXT": .next,
-        "q": .quit, "CLOSE_WIN": .quit,
+    /// The keys that Huddle adds to mpv's, as commands; a binding in `input.conf` takes precedence.
+    static let added: KeyValuePairs<String, String> = [
+        "P": "pause-alone", "ENTER": "chat", "KP_ENTER": "chat", "?": "help", "h": "help",
+        "Ctrl+z": "revert-seek",
     ]
 
-    /// Keys that change nothing for the others, and what mpv does by itself.
-    static let local: KeyValuePairs<String, String> = [
-        "f": "cycle fullscreen", "MBTN_LEFT_DBL": "cycle fullscreen", "ESC": "set fullscreen no",
-        "9": "add volume -2", "0": "add volume 2", "m": "cycle mute",
-        "v": "cycle sub-visibility", "j": "cycle sub", "SHARP": "cycle audio", "o": "show-progress",
-    ]
-
-    /// The word by which mpv hands the key back.
-    var verb: String {
-        switch self {
-        case .playPause: "play-pause"
-        case .pauseAlone: "pause-alone"
-        case .skip(let seconds): "skip \(seconds)"
-        case .step(let frames): "step \(frames)"
-        case .faster: "faster"
-        case .slower: "slower"
-        case .normalRate: "normal-rate"
-        case .next: "next"
-        case .previous: "previous"
-        case .quit: "quit"
+    /// The meaning of an mpv command that concerns the group; `nil` if mpv may run it itself.
+    package init?(command: String) {
+        let prefixes: [Substring] = [
+            "no-osd", "osd-auto", "osd-bar", "osd-msg", "osd-msg-bar", "repeatable",
+        ]
+        let words: [Substring] = command.split(separator: " ").drop(while: prefixes.contains).map(
+            \.self
+        )
+        guard !command.contains(/[;"\\]/) else { return nil }
+        let number: Double? = words.dropFirst().lazy.compactMap(Self.number).first
+        switch (words.first?.replacing("_", with: "-"), words.dropFirst().first, number) {
+        case ("cycle", "pause", _): self = .request(.playPause)
+        case ("set", "pause", _): self = .request(words.last == "yes" ? .pause : .play)
+        case ("seek", _, let seconds?) where !command.contains(/absolute|percent/):
+            self = .request(.skip(Int64(seconds * 1e9)))
+        case ("frame-step", _, _): self = .step(frames: Int(number ?? 1))
+        case ("frame-back-step", _, _): self = .step(frames: -1)
+        case ("multiply", "speed", let factor?): self = .multiplySpeed(factor)
+        case ("set", "speed", let speed?): self = .request(.rate(Self.rate(speed)))
+        case ("playlist-next", _, _): self = .request(.next)
+        case ("playlist-prev", _, _): self = .request(.previous)
+        case ("quit", _, _), ("quit-watch-later", _, _): self = .request(.quit)
+        case ("revert-seek", nil, _): self = .undo
+        case ("pause-alone", nil, _): self = .pauseAlone
+        case ("chat", nil, _): self = .chat
+        case ("help", nil, _): self = .help
+        default: return nil
         }
     }
 
-    /// What the key of this name of mpv's means to everybody; `nil` if nothing.
-    package init?(name: String) {
-        guard let key = Self.shared.first(where: { $0.key == name })?.value else { return nil }
-        self = key
+    /// A number or a fraction, as in `1/1.1`.
+    private static func number(_ word: Substring) -> Double? {
+        let parts: [Double?] = word.split(separator: "/").map { Double($0) }
+        guard let first = parts.first ?? nil, let divisor = parts.count == 1 ? 1 : parts[1] else {
+            return nil
+        }
+        return abs(first / divisor) < 1e9 ? first / divisor : nil
+    }
+
+    /// The nearest possible rate to a speed, in millionths.
+    package static func rate(_ speed: Double) -> Int32 {
+        let (lowest, highest): (Int32, Int32) = (
+            Timeline.rates.lowerBound, Timeline.rates.upperBound
+        )
+        let rate: Int32 = Int32(min(max(speed * 1e6, Double(lowest)), Double(highest)).rounded())
+        // Faster and then slower must return to exactly normal speed.
+        return abs(rate - Timeline.normalRate) < 100 ? Timeline.normalRate : rate
     }
 
     /// What the key asks for where something `isRunning`, or would run, at a `rate` in millionths, and has frames of
-    /// this length in nanoseconds; `nil` for ``pauseAlone``, which is about one person and not about what is on.
+    /// this length in nanoseconds; `nil` for a key that is not about what is on.
     package func request(isRunning: Bool, rate: Int32, frame: Int64) -> MediaRequest? {
-        let (rates, tenth) = (Timeline.rates, Timeline.normalRate / 10)
-        return switch self {
-        case .playPause: .playPause
-        case .pauseAlone: nil
-        case .skip(let seconds): .skip(Int64(seconds) * 1_000_000_000)
+        switch self {
+        case .request(let request): request
         // Nobody can step through what runs, so it stops first.
         case .step(let frames): isRunning ? .pause : .skip(Int64(frames) * frame)
-        case .faster: .rate(min(rate + tenth, rates.upperBound))
-        case .slower: .rate(max(rate - tenth, rates.lowerBound))
-        case .normalRate: .rate(Timeline.normalRate)
-        case .next: .next
-        case .previous: .previous
-        case .quit: .quit
+        case .multiplySpeed(let factor): .rate(Self.rate(Double(rate) / 1e6 * factor))
+        case .pauseAlone, .undo, .chat, .help: nil
         }
-    }
-
-    /// The key that has this verb, if one of ``shared`` has.
-    init?(verb: String) {
-        guard let key = Self.shared.first(where: { $0.value.verb == verb })?.value else {
-            return nil
-        }
-        self = key
     }
 }

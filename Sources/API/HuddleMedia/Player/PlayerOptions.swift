@@ -10,12 +10,17 @@ package struct PlayerOptions: Hashable, Sendable {
     package var outsideSocket: String?
     /// The program, a name that is looked for along `PATH` or a path.
     package var program = MPVProcess.program
+    /// The words between the program and mpv's options, for a wrapper such as `flatpak run`.
+    package var leadingArguments: [String] = []
+    /// Whether mpv reads the user's `mpv.conf`, `input.conf` and scripts.
+    package var usesConfiguration: Bool = false
+    /// Whether the window has keys for chat, help and undo.
+    package var hasGroupKeys: Bool = false
     /// Whether `https` servers must present a valid certificate.
     package var verifiesCertificates =
         ProcessInfo.processInfo.environment["HUDDLE_INSECURE_TLS"] != "1"
 
-    /// Options of mpv's as the user wrote them, by name.
-    package private(set) var look: [String: String] = [:]
+    private var custom: [String] = []
 
     package init() {}
 
@@ -25,30 +30,24 @@ package struct PlayerOptions: Hashable, Sendable {
         return ["WAYLAND_DISPLAY", "DISPLAY"].contains { environment[$0]?.isEmpty == false }
     }
 
-    /// Options of mpv's that have to do with looks and sound, and with nothing that playing in step needs.
-    package static let allowed: Set<String> = [
-        "alang", "audio-channels", "audio-device", "audio-delay", "border", "brightness",
-        "contrast",
-        "deband", "deinterlace", "fullscreen", "gamma", "geometry", "gpu-api", "hwdec", "mute",
-        "ontop", "profile", "replaygain", "saturation", "scale", "screen", "slang", "sub-auto",
-        "sub-back-color", "sub-border-color", "sub-border-size", "sub-color", "sub-delay",
-        "sub-font",
-        "sub-font-size", "sub-pos", "sub-scale", "sub-visibility", "tone-mapping",
-        "video-aspect-override",
-        "volume", "volume-max",
+    /// The options that synchronization depends on, which override the user's.
+    package static let required: KeyValuePairs<String, String> = [
+        "pause": "yes", "speed": "1", "hr-seek": "yes", "video-sync": "audio",
+        "audio-pitch-correction": "no", "start": "none", "end": "none", "length": "none",
+        "resume-playback": "no", "loop-file": "no", "loop-playlist": "no", "reset-on-next-file": "",
+        "idle": "yes", "keep-open": "always", "keep-open-pause": "yes", "terminal": "no",
+        "load-unsafe-playlists": "no",
     ]
 
     /// Sets an option of mpv's.
     ///
-    /// - Throws: ``PlayerError/optionRefused(name:)`` unless it is one of ``allowed``, with a plain value.
-    package mutating func set(_ name: String, to value: String) throws(PlayerError) {
-        let isPlain = value.utf8.count <= 200 && value.utf8.allSatisfy { $0 >= 0x20 && $0 != 0x7f }
-        // Other profiles than these come from files or switch on what is switched off below.
-        let isProfile = name != "profile" || ["fast", "gpu-hq", "high-quality"].contains(value)
-        guard Self.allowed.contains(name), isPlain, isProfile else {
-            throw .optionRefused(name: SafeText.clean(name, toBytes: 40))
+    /// - Throws: ``PlayerError/optionRefused(name:)`` if it is one of ``required``.
+    package mutating func set(_ name: String, to value: String?) throws(PlayerError) {
+        let fixed: [String] = Self.required.map(\.key) + ["loop", "input-ipc-client", "tls-verify"]
+        guard !fixed.contains(String(name.trimmingPrefix("no-"))) else {
+            throw .optionRefused(name: name)
         }
-        look[name] = value
+        custom.append("--\(name)" + (value.map { "=\($0)" } ?? ""))
     }
 
     /// Throws ``PlayerError/playerNotFound(program:)`` if the player is not there.
@@ -56,19 +55,11 @@ package struct PlayerOptions: Hashable, Sendable {
         try MPVProcess.check(program)
     }
 
-    /// The command line (`50-journal-and-playback.md` B7), for a player that finds its socket as `descriptor`.
-    func arguments(descriptor: Int32) -> [String] {
-        var words = [
-            "--no-config", "--no-terminal", "--idle=yes", "--input-ipc-client=fd://\(descriptor)",
-        ]
-        // Before our own, which win where both say something.
-        words += look.sorted { $0.key < $1.key }.map { "--\($0.key)=\($0.value)" }
-        words += [
-            "--pause=yes", "--hr-seek=yes", "--keep-open=yes", "--force-window=yes",
-            "--input-default-bindings=no", "--osc=no", "--load-scripts=no", "--ytdl=no",
-            "--resume-playback=no", "--loop-file=no", "--load-unsafe-playlists=no",
-            "--audio-pitch-correction=no", "--tls-verify=\(verifiesCertificates ? "yes" : "no")",
-        ]
+    /// The command line; it has no option that a build without Lua lacks.
+    var arguments: [String] {
+        var words: [String] = leadingArguments + (usesConfiguration ? [] : ["--no-config"])
+        words += ["--force-window=yes"] + custom + Self.required.map { "--\($0)=\($1)" }
+        words.append("--tls-verify=\(verifiesCertificates ? "yes" : "no")")
         if isHeadless { words += ["--vo=null", "--ao=null"] }
         if let outsideSocket { words.append("--input-ipc-server=\(outsideSocket)") }
         return words

@@ -32,6 +32,8 @@ package struct PlayerState: Hashable, Sendable {
     package var restartCount = 0
     /// Whether it has nothing to play just now.
     package var isStalled = false
+    /// Whether it has stopped answering.
+    package var isFrozen: Bool = false
     /// The position that was shown last, as the others count it, in nanoseconds.
     package var position: Int64 = 0
     /// When that was told.

@@ -2,6 +2,7 @@ import Foundation
 import Huddle
 import HuddleMedia
 import MeshPlayback
+import MeshStore
 import MeshTimeline
 import MeshWire
 import Synchronization
@@ -86,7 +87,7 @@ extension PlayerCore {
         }
         if url.isFileURL, let port = state.withLock(\.port) {
             // What cannot be read cannot be played, which the player says.
-            if let file = try? await MediaItem(file: url.path, in: port) {
+            if let file = try? await MediaItem(file: FilePath(url.path), in: port) {
                 return (file.id, file.card)
             }
         }

@@ -33,6 +33,7 @@ extension PlayerCore {
             state.withLock { $0.claim = nil }
             refresh()
         case .key(let key): obey(key)
+        case .chat, .seekIgnored: break
         }
     }
 

@@ -195,9 +195,7 @@ int linux_interfaces(linux_interface_address *out, int capacity);
 int linux_unix_listen(const char *path);
 /// A stream socket connected to `path`; blocking.
 int linux_unix_connect(const char *path);
-/// A non-blocking stream socket connected to a path, or to an abstract name, which is no file; -EAGAIN if its
-/// listener is busy.
-int linux_unix_reach(const char *name, bool is_abstract);
+
 /// The next connection, non-blocking; -EAGAIN if there is none.
 int linux_unix_accept(int fd);
 /// The effective user at the other end (SO_PEERCRED).
@@ -211,15 +209,6 @@ int linux_receive_timeout(int fd, int64_t nanoseconds);
 int64_t linux_read(int fd, uint8_t *bytes, int64_t count);
 /// Never raises SIGPIPE.
 int64_t linux_socket_write(int fd, const uint8_t *bytes, int64_t count);
-
-enum { LINUX_PASSED_MAXIMUM = 16 };
-
-/// Reads from a Unix socket, and takes the descriptors that came along (SCM_RIGHTS).
-///
-/// `passed` has room for LINUX_PASSED_MAXIMUM; the kernel closes more. They are the caller's.
-int64_t linux_read_passed(int fd, uint8_t *bytes, int64_t count, int *passed, int *passed_count);
-/// Writes to a Unix socket, and passes a copy of a descriptor along.
-int64_t linux_write_passing(int fd, const uint8_t *bytes, int64_t count, int passed);
 
 // MARK: Files
 
@@ -257,6 +246,10 @@ int64_t linux_free_bytes(const char *path);
 int linux_truncate(int fd, int64_t byte_count);
 int linux_rewind(int fd);
 int linux_sync(int fd);
+/// Syncs the whole file system that holds the file.
+int linux_sync_all(int fd);
+/// Compares names so that numbers in them sort by value (strverscmp).
+int linux_compare_versions(const char *left, const char *right);
 /// Renames; with `replace` false an existing target is -EEXIST and stays (RENAME_NOREPLACE).
 int linux_rename(int directory, const char *from, const char *to, bool replace);
 int linux_unlink(int directory, const char *path);
