@@ -216,7 +216,7 @@ struct WatchTests {
         #expect(missing.code == 2)
         #expect(missing.errors.contains("no such file"), "\(missing.errors)")
         let folder = try home.run("watch", home.folder)
-        #expect(folder.code == 2 && folder.errors.contains("is a directory"), "\(folder.errors)")
+        #expect(folder.code == 2 && folder.errors.contains("no video or audio"), "\(folder.errors)")
         let address = try home.run("watch", "lavfi://testsrc", "--loopback")
         #expect(address.code == 2 && address.errors.contains("http"), "\(address.errors)")
         for words in [["--offset", "nan"], ["--wait-for", "godot"], ["--fault", "loss"]] {

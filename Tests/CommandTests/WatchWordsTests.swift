@@ -35,16 +35,18 @@ struct WatchWordsTests {
     @Test("keys of a terminal mean what they mean in the player, however they are cut")
     func keys() {
         var keys = TerminalKeys()
-        #expect(keys.read(Array(" q".utf8)) == [.key(.playPause), .key(.quit)])
+        #expect(keys.read(Array(" q".utf8)) == [.request(.playPause), .request(.quit)])
         #expect(keys.read([0x1b]) == [])
         #expect(keys.read(Array("[".utf8)) == [])
         #expect(
             keys.read(Array("C\u{1b}OA~x".utf8)) == [
-                .key(.skip(seconds: 5)), .key(.skip(seconds: 60)),
+                .request(.skip(5_000_000_000)), .request(.skip(60_000_000_000)),
             ]
         )
-        #expect(keys.read([0x1b]) + keys.read([0x20]) == [.key(.playPause)])
-        #expect(keys.read([0xff, 0x7f]) == [.key(.normalRate)])
+        #expect(keys.read([0x1b]) + keys.read([0x20]) == [.request(.playPause)])
+        #expect(keys.read([0xff, 0x7f]) == [.request(.rate(1_000_000))])
+        #expect(keys.read(Array("\nq éé\u{7f}\u{1b}[C\n".utf8)).last == .chat("q é"))
+        #expect((keys.read(Array("\nq".utf8)) + keys.read([0x1b])).last == .draft(nil))
     }
 
     @Test("what a key asks for, where something runs and where it stands")
@@ -53,9 +55,8 @@ struct WatchWordsTests {
             [true, false].map { key.request(isRunning: $0, rate: rate, frame: 40_000_000) }
         }
         #expect(requests(.step(frames: -2)) == [.pause, .skip(-80_000_000)])
-        #expect(requests(.skip(seconds: 5)) == [.skip(5_000_000_000), .skip(5_000_000_000)])
-        #expect(requests(.faster, at: 1_500_000) == [.rate(1_600_000), .rate(1_600_000)])
-        #expect(requests(.slower, at: 100_000) == [.rate(62_500), .rate(62_500)])
+        #expect(requests(.multiplySpeed(1.1), at: 909_091) == [.rate(1_000_000), .rate(1_000_000)])
+        #expect(requests(.multiplySpeed(0.5), at: 100_000) == [.rate(62_500), .rate(62_500)])
         #expect(requests(.pauseAlone) == [nil, nil])
     }
 
@@ -132,7 +133,7 @@ struct WatchWordsTests {
         return view
     }
 
-    @Test("what another did is told, what oneself did is not")
+    @Test("what another did is told, and so is what oneself did")
     func news() throws {
         var news = WatchNews()
         news.names = [Self.ben: "ben"]
@@ -151,7 +152,7 @@ struct WatchWordsTests {
                     $0.phase = .running
                     $0.originator = Self.ada
                 }
-            ) == []
+            ) == ["you started playback"]
         )
         #expect(
             news.lines(

@@ -143,11 +143,11 @@ package func systemMessage(_ code: Int32) -> String {
     unsafe String(cString: strerror(code))
 }
 
-/// Whether `CommandLine.arguments` is exact; it replaces bytes that are not valid UTF-8.
-package func argumentsAreUTF8() -> Bool {
-    (1..<Int(CommandLine.argc)).allSatisfy { index in
-        guard let argument = unsafe CommandLine.unsafeArgv[index] else { return true }
-        return unsafe String(validatingCString: argument) != nil
+/// The arguments as they were given, including bytes that are not valid UTF-8.
+package func rawArguments() -> [[UInt8]] {
+    (1..<Int(CommandLine.argc)).map { index in
+        guard let argument = unsafe CommandLine.unsafeArgv[index] else { return [] }
+        return unsafe Array(UnsafeRawBufferPointer(start: argument, count: strlen(argument)))
     }
 }
 
@@ -191,7 +191,9 @@ package func takeSingleKeys() -> (@Sendable () -> Void)? {
     guard tcgetpgrp(0) == getpgrp(), unsafe tcgetattr(0, &before) == 0 else { return nil }
     var single = before
     single.c_lflag &= ~tcflag_t(ECHO | ICANON)
-    guard unsafe tcsetattr(0, TCSANOW, &single) == 0 else { return nil }
+    guard unsafe single.c_lflag == before.c_lflag || tcsetattr(0, TCSANOW, &single) == 0 else {
+        return nil
+    }
     return { [before] in
         var before = before
         _ = unsafe tcsetattr(0, TCSANOW, &before)

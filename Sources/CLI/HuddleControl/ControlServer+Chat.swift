@@ -3,9 +3,10 @@ import MeshCrypto
 import MeshWire
 
 /// The chat of a node: the newest lines, and whether the node takes part.
-struct ChatRoom {
+package struct ChatRoom {
     /// The name of the standing session.
-    static let name = "chat"
+    package static let name = "chat"
+    package static let channel: String = "text"
     /// Lines kept for those who look later.
     static let kept = 200
 
@@ -75,7 +76,7 @@ extension ControlServer {
         let own = await session.localParticipant
         let others = await session.participants.filter { $0.id != own?.id }
         // A member that is away had no chance to enter the chat. One that is present and stays out is a
-        // program without a chat, such as a player.
+        // program without a chat, such as a game.
         let listeners: Set<NodeID> = Set(others.map(\.node))
         let outside: [Member] = await node.members.filter {
             !$0.isPresent && !$0.isLocal && !listeners.contains($0.node)
@@ -85,7 +86,7 @@ extension ControlServer {
         let patience: Duration = others.allSatisfy(\.isPresent) ? .seconds(30) : .seconds(5)
         var missed: Set<ParticipantID> = []
         do {
-            try await session.send(Array(text.utf8), on: "text", deadline: patience)
+            try await session.send(Array(text.utf8), on: ChatRoom.channel, deadline: patience)
         } catch {
             switch error {
             case .notDelivered(let failures): missed = Set(failures.keys)
@@ -119,7 +120,7 @@ extension ControlServer {
         let session = try await room.standingSession(ChatRoom.name)
         guard chat.session == nil else { return session }
         chat.session = session
-        let messages = await session.messages(on: "text")
+        let messages = await session.messages(on: ChatRoom.channel)
         let changes = await session.participantChanges()
         watch { await $0.hear(messages) }
         watch { await $0.hear(changes) }

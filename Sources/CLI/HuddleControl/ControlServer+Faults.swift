@@ -111,11 +111,12 @@ extension ControlServer {
     }
 
     /// Returns the peer with this name, fingerprint or start of a fingerprint.
-    private func member(_ text: String) async throws -> NodeID {
+    func member(_ text: String, includingPrograms: Bool = true) async throws -> NodeID {
         if let node = NodeID(fingerprint: text) { return node }
         let wanted = text.uppercased()
         let named = await node.members.filter {
-            $0.name == text || wanted.count >= 4 && $0.node.fingerprint.hasPrefix(wanted)
+            ($0.name == text || wanted.count >= 4 && $0.node.fingerprint.hasPrefix(wanted))
+                && (includingPrograms || !$0.hasTemporaryKey)
         }
         if named.count == 1, !named[0].isLocal { return named[0].node }
         let problem: String =

@@ -2,6 +2,7 @@ import FoundationEssentials
 import Huddle
 import MeshCrypto
 import MeshFaults
+import MeshStore
 import MeshWire
 
 extension ControlServer {
@@ -53,6 +54,23 @@ extension ControlServer {
         case .listFaults: return await listFaults()
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
         case .sendChat(let text): return try await sendChat(text)
+        case .sendFile(let path, let names):
+            var recipients: [NodeID] = []
+            for name in names ?? [] {
+                recipients.append(try await member(name, includingPrograms: false))
+            }
+            return FileReply(
+                file: try await files.send(FilePath(percentEncoded: path), to: recipients)
+            )
+        case .acceptFile(let file, let folder):
+            return FileReply(
+                file: try await files.accept(file, into: folder.map(FilePath.init(percentEncoded:)))
+            )
+        case .declineFile(let file): return FileReply(file: try await files.decline(file))
+        case .removeFile(let file): return FileReply(file: try await files.remove(file))
+        case .listFiles:
+            _ = try await requireRoom()
+            return await files.list()
         case .getValue(let key, let session, let local):
             guard let value = try await readValues(session, local)[key] else { throw noValue(key) }
             return ValueInfo(key, value)

@@ -18,6 +18,7 @@ package actor ControlServer {
     var knownKeys: KnownKeys
     var isSavingKeys: Bool = false
     let probes: ProbeService
+    let files: FileService
     private var watches: [Int: Task<Void, Never>] = [:]
     private var nextWatch = 1
     /// The room that `huddle up` made because there was none, until it gives way to an invitation.
@@ -41,6 +42,7 @@ package actor ControlServer {
         node: Node,
         path: String,
         version: String,
+        accept: AcceptPolicy,
         log: @escaping @Sendable (String) -> Void = { _ in },
         onNotice: @escaping @Sendable (NoticeInfo) -> Void,
         onDown: @escaping @Sendable () -> Void
@@ -48,6 +50,7 @@ package actor ControlServer {
         self.node = node
         loop = node.loop
         probes = ProbeService(node: node)
+        files = FileService(node: node, policy: accept, log: log)
         (self.version, self.log) = (version, log)
         knownKeys = KnownKeys(path: node.configuration.places.data + "/known-keys")
         self.onNotice = onNotice
@@ -75,6 +78,7 @@ package actor ControlServer {
         watch { await $0.followRoom() }
         watch { await $0.followNotices() }
         watch { await $0.probes.run() }
+        watch { await $0.files.run() }
         watch { await $0.repair() }
     }
 

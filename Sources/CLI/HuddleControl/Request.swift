@@ -27,6 +27,12 @@ package enum Request: Codable, Sendable {
     case clearFaults(cutsOnly: Bool?)
     case verifyKey(fingerprint: String)
     case sendChat(text: String)
+    /// Paths are absolute and percent-encoded.
+    case sendFile(path: String, to: [String]? = nil)
+    case acceptFile(file: String, folder: String? = nil)
+    case declineFile(file: String)
+    case removeFile(file: String)
+    case listFiles
     case getValue(key: String, session: String? = nil, local: Bool? = nil)
     case listValues(session: String?, local: Bool?)
     case setValue(
@@ -82,6 +88,11 @@ package enum Request: Codable, Sendable {
         case listFaults = "fault.list"
         case verifyKey = "keys.verify"
         case sendChat = "chat.send"
+        case sendFile = "files.send"
+        case acceptFile = "files.accept"
+        case declineFile = "files.decline"
+        case removeFile = "files.remove"
+        case listFiles = "files.list"
         case getValue = "values.get"
         case listValues = "values.list"
         case setValue = "values.set"

@@ -21,26 +21,33 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "watch",
-        operands: "FILE|URL...",
+        operands: "[FILE|DIR|URL]...",
         summary: "play video or audio in sync with others",
         discussion: [
-            "Each viewer needs mpv, and a copy of the file or a URL. Without --join, the "
+            "Each viewer needs mpv, and a copy of the file or a URL unless another viewer uses --share. "
+                + "Without --join, the "
                 + "command joins the room of your running node, or creates a room and prints an "
                 + "invitation code. Play, pause, seek and speed changes apply to all viewers. "
-                + "Several files form a playlist; an item that no viewer can play is skipped.",
+                + "Several files, a folder or an M3U or PLS file form a playlist; an item that no viewer "
+                + "can play is skipped. Press ? for the keys.",
             "With --wait-for, the group waits while a viewer is buffering (stall), playing an "
                 + "interstitial (break), paused alone (person), without audio output (sound) or "
                 + "seeking (seek).",
             "With --json, events go to standard output and these commands are read from "
                 + "standard input: play, pause, seek SECONDS, rate FACTOR, next, previous, "
-                + "invite, quit.",
+                + "undo, chat TEXT, invite, quit.",
         ],
         examples: [
-            "huddle watch film.mkv",
+            "huddle watch film.mkv --share",
+            "huddle watch --join 07-4K9QXMC",
             "huddle watch my-copy.mp4 --join 07-4K9QXMC",
         ],
-        operandCount: 1...250,
+        operandCount: 0...250,
         options: [
+            .flag("--share", "stream your files and their subtitles to viewers who lack them"),
+            .value("--sub-file", "FILE", "load these subtitles", repeatable: true),
+            .value("--player", "COMMAND", "start mpv with this command"),
+            .value("--mpv-option", "KEY=VALUE", "pass an option to mpv", repeatable: true),
             .value("--join", "CODE|LINK", "join other viewers with an invitation"),
             atOption("with --join: also look for the host here"),
             portOption,
@@ -114,6 +121,13 @@ let commandTable: [CommandSpecification] = [
             interfaceOption,
             .value("--fault", "TEXT", "inject faults into outgoing packets", repeatable: true),
             .value("--metrics", "ADDRESS", "serve OpenMetrics at this local port or IP:PORT"),
+            .value(
+                "--accept",
+                "POLICY",
+                "receive files: none, ask (default) or all",
+                choices: ["none", "ask", "all"]
+            ),
+            .value("--accept-dir", "DIR", "where received files go (default: ~/Downloads/Huddle)"),
             .flag("--detach", "run in the background; return when the node is ready"),
             .flag("--ephemeral", "keep the room's values in memory only"),
             .flag("--no-room", "start without a room and wait for 'huddle join'"),
@@ -257,7 +271,7 @@ let commandTable: [CommandSpecification] = [
                 + "or 5 s if a member is away. Without TEXT, prints incoming messages and sends "
                 + "each line you type, until Ctrl-D or Ctrl-C. Exits with status 4 if any "
                 + "member missed a message. A program that is present but has no chat, such as a "
-                + "player, does not count.",
+                + "game, does not count.",
             "A message holds 8192 bytes, and blank lines are skipped. A conversation begins with "
                 + "the last 200 messages that this node has seen.",
         ],
@@ -265,6 +279,39 @@ let commandTable: [CommandSpecification] = [
         operandCount: 0...1,
         options: [jsonOption],
         body: ChatCommand.run
+    ),
+    CommandSpecification(
+        name: "send",
+        operands: "FILE|DIR...",
+        summary: "send files and folders to the room",
+        discussion: [
+            "The node serves the files from where they are, and receivers serve each other. The "
+                + "command waits until every member has received or declined them; after Ctrl-C, they stay "
+                + "on offer. It exits with 1 if a transfer fails, and with 4 if a recipient is unreachable."
+        ],
+        examples: ["huddle send photos/ notes.txt", "huddle send film.mkv --to bob"],
+        operandCount: 1...250,
+        options: [
+            .value("--to", "NAME", "send only to this member", repeatable: true),
+            .flag("--no-wait", "return once the files are on offer"),
+            jsonOption,
+        ],
+        body: SendCommand.run
+    ),
+    CommandSpecification(
+        name: "files",
+        operands: "[list|get|accept|decline|rm] [ID [DIR]]",
+        summary: "list, receive, decline or withdraw files",
+        discussion: [
+            "'get ID [DIR]' receives a file and shows the progress; 'accept ID [DIR]' does so in the "
+                + "background. 'decline ID' refuses or cancels it, and 'rm ID' withdraws it from the room "
+                + "for everyone. A file's name can stand for its ID. Existing files are never overwritten."
+        ],
+        examples: ["huddle files list", "huddle files get notes.txt ."],
+        operandCount: 0...3,
+        verbs: ["list", "get", "accept", "decline", "rm"],
+        options: [jsonOption],
+        body: FilesCommand.run
     ),
     CommandSpecification(
         name: "values",
@@ -569,6 +616,8 @@ let commandTable: [CommandSpecification] = [
                 + "message arrives once and in order, and reports memory use.",
             "playback: synchronization of two to five headless viewers, measured at their "
                 + "players. Needs mpv and ffmpeg.",
+            "swarm: 100 MB to seven nodes with 100 Mbit/s uplinks, compared with one TCP transfer, and "
+                + "the latency of a 60 Hz stream beside it. Needs the same as tcp.",
         ],
         examples: ["huddle bench failover --nodes 3,5 --trials 100", "huddle bench coding --json"],
         operandCount: 1...1,
@@ -591,7 +640,7 @@ let commandTable: [CommandSpecification] = [
                 "S",
                 "duration (default: 3; tcp 20 per row, soak 600, playback 20)"
             ),
-            .value("--rate", "M", "tcp: link rate in Mbit/s (default: 100, then 10)"),
+            .value("--rate", "M", "tcp, swarm: link rate in Mbit/s (default: 100; tcp also 10)"),
             .flag("--journal", "activities: transfer a 100 MB attachment"),
             jsonOption,
         ],

@@ -40,8 +40,8 @@ enum BenchCommand {
                 command: "bench"
             )
         }
-        guard verb == "tcp" || !invocation.has("--rate") else {
-            throw .usage("--rate applies only to tcp, not to \(verb)", command: "bench")
+        guard verb == "tcp" || verb == "swarm" || !invocation.has("--rate") else {
+            throw .usage("--rate applies only to tcp and swarm, not to \(verb)", command: "bench")
         }
         var bench: Benchmark = Benchmark()
         bench.isJSON = invocation.wantsJSON

@@ -60,8 +60,22 @@ enum UpCommand {
         }
         _ = try policy(invocation)
         _ = try invocation.address("--metrics")
+        _ = try acceptPolicy(invocation)
         configuration.faults = try invocation.faultConditions()
         return configuration
+    }
+
+    private static func acceptPolicy(_ invocation: Invocation) throws(Failure) -> AcceptPolicy {
+        let folder: FilePath =
+            invocation.value("--accept-dir").map { FilePath(argument: $0) }
+            ?? FilePath(argument: (environment("HOME") ?? ".") + "/Downloads/Huddle")
+        if case .file? = try? folder.kind() {
+            throw .usage("--accept-dir: \(folder) is a file, not a folder", command: "up")
+        }
+        return AcceptPolicy(
+            mode: try invocation.choice("--accept", AcceptPolicy.Mode.init) ?? .ask,
+            folder: folder
+        )
     }
 
     /// The rule of a new room, as the options say.
@@ -111,6 +125,7 @@ enum UpCommand {
                 node: node,
                 path: path,
                 version: Usage.version,
+                accept: try acceptPolicy(invocation),
                 log: { Terminal.log($0.printable) },
                 onNotice: NoticesCommand.log,
                 onDown: { ending.end(ExitCode.success) }

@@ -24,7 +24,10 @@ enum ValuesCommand {
         if words.count > 1, !(1...Limits.keyBytes).contains(words[1].utf8.count) {
             throw .usage("a key must be 1 to \(Limits.keyBytes) bytes long", command: "values")
         }
-        guard verb != "set" || argumentsAreUTF8() else {
+        guard
+            verb != "set"
+                || rawArguments().allSatisfy({ String(validating: $0, as: UTF8.self) != nil })
+        else {
             throw .usage("the key and the value must be valid UTF-8", command: "values")
         }
         try checkExpectation(invocation, verb: verb)

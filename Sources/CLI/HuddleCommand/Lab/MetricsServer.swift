@@ -19,6 +19,7 @@ final class MetricsServer {
             host,
             host.count,
             address.port,
+            false,
             { context, connection, path, method, _, _, _, _ in
                 guard let context = unsafe context, let path = unsafe path,
                     let method = unsafe method

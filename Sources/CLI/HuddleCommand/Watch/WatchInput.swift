@@ -21,6 +21,9 @@ final class WatchInput: Sendable {
         }
     }
 
+    /// Takes single keys again after the shell has reset the terminal, as it does on Ctrl-Z.
+    func resume() { if restore != nil { _ = takeSingleKeys() } }
+
     /// Gives the terminal back.
     func end() { restore?() }
 
@@ -43,7 +46,7 @@ final class WatchInput: Sendable {
             } else if !line.isEmpty {
                 Terminal.log(
                     "huddle: invalid command '\(line.printable)'; use play, pause, seek "
-                        + "SECONDS, rate FACTOR (0.0625 to 16), next, previous, invite or quit"
+                        + "SECONDS, rate FACTOR (0.0625 to 16), next, previous, undo, chat TEXT, invite or quit"
                 )
             }
         }

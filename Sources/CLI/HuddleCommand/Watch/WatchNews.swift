@@ -3,12 +3,36 @@ import MeshPlayback
 import MeshTimeline
 import MeshWire
 
-/// What the others did, in sentences for the screen.
+/// What the viewers did, in sentences for the screen.
 struct WatchNews {
     /// What participants are called.
     var names: [ParticipantID: String] = [:]
     /// The copies that were compared already: by participant and item.
     private var compared: [ParticipantID: ItemID] = [:]
+
+    /// Since when a start has been held up.
+    private var waitingSince: Instant?
+    /// Whether the current wait has been explained.
+    private(set) var isWaiting: Bool = false
+
+    /// Says once who holds up a start that is taking long.
+    mutating func waitNotice(_ view: PlaybackView, now: Instant) -> String? {
+        var awaited: [ParticipantID] = []
+        if case .held(let participant, _, _)? = view.timeline?.phase { awaited = [participant] }
+        if let timeline = view.timeline, case .preparing = timeline.phase {
+            awaited = view.state.seats.filter {
+                $0.item == timeline.item && $0.ready < timeline.revision && $0.suspensions.isEmpty
+            }.map(\.participant).filter(view.present.contains)
+        }
+        (waitingSince, isWaiting) =
+            awaited.isEmpty ? (nil, false) : (waitingSince ?? now, isWaiting)
+        guard let waitingSince, !isWaiting, now - waitingSince >= .milliseconds(700) else {
+            return nil
+        }
+        isWaiting = true
+        let names: [String] = awaited.map { $0 == view.participant ? "you" : name($0) }
+        return "waiting for \(names.joined(separator: ", ")); press space to play without waiting"
+    }
 
     /// A participant as others are told of it.
     func name(_ participant: ParticipantID?) -> String {
@@ -42,11 +66,9 @@ struct WatchNews {
     }
 
     private func told(_ old: Timeline?, _ new: Timeline, _ own: ParticipantID) -> [String] {
-        if case .held(let participant, _, _) = new.phase, old?.phase != new.phase {
-            return ["waiting for \(participant == own ? "you" : name(participant))"]
-        }
-        guard let old, let originator = new.originator, originator != own else { return [] }
-        let name = name(originator)
+        if case .held = new.phase, old?.phase != new.phase { return [] }
+        guard let old, let originator = new.originator else { return [] }
+        let name = originator == own ? "you" : name(originator)
         if new.phase == .ended { return [] }
         if old.isMeantToRun != new.isMeantToRun {
             return [new.isMeantToRun ? "\(name) started playback" : "\(name) paused"]

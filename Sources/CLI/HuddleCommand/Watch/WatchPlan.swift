@@ -4,13 +4,17 @@ import HuddleControl
 import HuddleMedia
 import MeshFaults
 import MeshPlayback
+import MeshStore
 import MeshTimeline
 import MeshWire
 
 /// What the command line of `huddle watch` asks for; every mistake in it shows before anything begins.
 struct WatchPlan {
     /// What is to be played: files that are there, and addresses.
-    let targets: [String]
+    let targets: [MediaTarget]
+    /// The files of `--sub-file`.
+    let subtitles: [FilePath]
+    let shares: Bool
     var player = PlayerOptions()
     var settings = PlayerFollower.Settings()
     /// What the others shall wait for.
@@ -26,8 +30,18 @@ struct WatchPlan {
     let wantsJSON: Bool
 
     init(_ invocation: Invocation) throws(Failure) {
-        targets = invocation.operands
-        for target in targets { try Self.check(target) }
+        subtitles = try FilePath.arguments(invocation.all("--sub-file")).map {
+            path throws(Failure) in
+            guard (try? path.resolved()) != nil else {
+                throw Failure(.unreadable("\(path)", "no such file"))
+            }
+            return path
+        }
+        shares = invocation.has("--share")
+        targets = try Self.targets(invocation).map { [subtitles, shares] target in
+            guard shares, case .file(let path, let own) = target else { return target }
+            return .file(path, subtitles: own + subtitles)
+        }
         wantsJSON = invocation.wantsJSON
         isOnLoopback = invocation.has("--loopback")
         port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
@@ -37,6 +51,28 @@ struct WatchPlan {
         name = try RememberedName.chosen(invocation, try ControlSocketPath.places())
         invitation = try Self.invitation(invocation)
         player.isHeadless = invocation.has("--headless")
+        (player.usesConfiguration, player.hasGroupKeys) = (true, true)
+        if let command = invocation.value("--player") {
+            let isPath: Bool = command.contains("/") && (try? FilePath(command).kind()) != nil
+            let words: [String] =
+                isPath ? [command] : command.split(separator: " ").map(String.init)
+            (player.program, player.leadingArguments) = (
+                words.first ?? "", Array(words.dropFirst())
+            )
+        }
+        for option in invocation.all("--mpv-option") {
+            guard let parts = option.wholeMatch(of: /(?s)(?:--)?(\w[^=]*)(?:=(.*))?/) else {
+                throw .usage(
+                    "--mpv-option takes KEY=VALUE, not '\(option.printable)'",
+                    command: "watch"
+                )
+            }
+            do {
+                try player.set(String(parts.1), to: parts.2.map(String.init))
+            } catch {
+                throw .usage(error.description, command: "watch")
+            }
+        }
         if invocation.has("--insecure") { player.verifiesCertificates = false }
         player.outsideSocket = invocation.value("--player-socket")
         settings.offset = try Self.seconds("--offset", invocation, upTo: 86_400)
@@ -45,16 +81,25 @@ struct WatchPlan {
         faults = try invocation.faultConditions()
     }
 
-    /// Whether this is an address of the web and no file.
-    static func isAddress(_ target: String) -> Bool { target.contains("://") }
-
-    private static func check(_ target: String) throws(Failure) {
-        do throws(MediaItemError) {
-            if isAddress(target) {
-                try MediaItem.check(address: target)
-            } else {
-                try MediaItem.check(file: target)
-            }
+    private static func targets(_ invocation: Invocation) throws(Failure) -> [MediaTarget] {
+        let words: [String] = invocation.operands
+        if invocation.has("--share"), words.isEmpty || invocation.has("--private") {
+            throw .usage(
+                "--share needs a file, and cannot be combined with --private",
+                command: "watch"
+            )
+        }
+        guard !words.isEmpty else {
+            guard !invocation.has("--join"), !ControlSocketPath.isServed else { return [] }
+            throw .usage("'huddle watch' needs a FILE or URL, or --join CODE", command: "watch")
+        }
+        let named: [MediaTarget] = zip(words, FilePath.arguments(words)).map { word, path in
+            word.hasPrefix("file://")
+                ? .file(FilePath(percentEncoded: String(word.dropFirst(7))))
+                : word.contains("://") ? .address(word) : .file(path)
+        }
+        do {
+            return try MediaTarget.expand(named, limit: PlaybackState.playlistLimit)
         } catch {
             throw Failure(error)
         }
@@ -118,13 +163,14 @@ extension Failure {
             self.init("file", "\(path.printable): \(why.printable)", exit: ExitCode.usage)
         case .empty(let path):
             self.init("file", "\(path.printable) is empty", exit: ExitCode.usage)
-        case .directory(let path):
+        case .noMedia(let path):
             self.init(
                 "file",
-                "\(path.printable) is a directory",
-                hint: "to play the files in it, run: huddle watch \(path.printable)/*",
+                "there is no video or audio in \(path.printable)",
                 exit: ExitCode.usage
             )
+        case .tooMany(let limit):
+            self.init("file", "a playlist has at most \(limit) items", exit: ExitCode.usage)
         case .refused(let address):
             self.init(
                 "address",

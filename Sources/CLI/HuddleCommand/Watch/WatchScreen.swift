@@ -9,10 +9,12 @@ final class WatchScreen {
     /// Whether a person sees the last line change.
     private let isLive: Bool
     private var status = ""
+    /// Whether a chat message is being typed in place of the status.
+    private var isPrompting: Bool = false
 
     init(isJSON: Bool) {
         self.isJSON = isJSON
-        isLive = !isJSON && Terminal.hasColor
+        isLive = !isJSON && Terminal.isScreen && environment("TERM") != "dumb"
     }
 
     /// A line for people; programs get it as an event of its own.
@@ -39,7 +41,20 @@ final class WatchScreen {
     }
 
     /// What is on just now.
-    func show(_ status: String) {
+    func show(_ status: String) { if !isPrompting { replaceStatus(status) } }
+
+    /// Shows the chat message that is being typed, or the status again for `nil`.
+    func prompt(_ draft: String?) {
+        if draft != nil || isPrompting {
+            // Wide characters take two columns.
+            replaceStatus(
+                draft.map { "say: " + $0.printable.suffix(max(terminalWidth() / 2 - 4, 1)) } ?? ""
+            )
+        }
+        isPrompting = draft != nil
+    }
+
+    private func replaceStatus(_ status: String) {
         // A line that wraps could not be taken back.
         let status = String(status.prefix(terminalWidth() - 1))
         guard isLive, status != self.status else { return }

@@ -1,5 +1,6 @@
 import Huddle
 import HuddleConsole
+import HuddleDesktop
 import HuddleMedia
 import MeshNet
 import MeshPlayback
@@ -12,30 +13,28 @@ extension Watcher {
     func followDesktop() async {
         let mailbox = Mailbox<Desktop.Event>(.newest(64))
         let events = mailbox.makeSequence()
-        let desktop = await Desktop.join(on: host.loop) { mailbox.send($0) }
-        if let complaint = await desktop.complaint, !plan.player.isHeadless {
-            screen.note(complaint, style: .dim)
-        }
-        self.desktop = desktop
+        desktop = Desktop { mailbox.send($0) }
         for await event in events {
             switch event {
             case .request(let request): await take(request)
             // The machine waits a moment before it sleeps, which is enough.
-            case .sleep(.aboutToSleep): host.fallAsleep()
-            case .sleep(.awake): host.wake()
+            case .aboutToSleep: host.fallAsleep()
+            case .awake: host.wake()
+            case .unavailable(let text):
+                if !plan.player.isHeadless { screen.note(text, style: .dim) }
             }
         }
     }
 
     /// What the desktop shows of the film.
-    var mediaStatus: MediaPlayerService.Status {
+    var mediaStatus: MediaStatus {
         let (state, player) = (view?.state, host.current)
-        var status = MediaPlayerService.Status()
-        guard let state, let item = state.current else { return status }
+        var status = MediaStatus()
+        guard let state, state.current != nil else { return status }
         status.track = (state.playlist.firstIndex { $0.id == state.currentEntry } ?? 0) + 1
         status.hasNext = entry(1) != nil
         status.hasPrevious = entry(-1) != nil
-        status.title = programme.index(for: item, in: state).map { programme.items[$0].title } ?? ""
+        status.title = SafeText.clean(title ?? "", toBytes: ItemCard.titleBytes)
         status.duration = player.duration
         (status.position, status.instant) = (player.position, player.positionInstant)
         status.rate = view?.timeline?.rate ?? Timeline.normalRate

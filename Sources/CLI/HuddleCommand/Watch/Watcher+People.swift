@@ -21,11 +21,9 @@ extension Watcher {
             )
         }
         if place.isNew { await invite() }
-        let films = programme.items.count > 1 ? " · < >: previous/next" : ""
         screen.say(
             Style.dim(
-                "space: play/pause · arrows: seek · [ ]: speed\(films) · P: pause for you "
-                    + "only · i: invite · q: quit"
+                "space: play/pause · arrows: seek · Enter: chat · i: invite · ?: all keys · q: quit"
             )
         )
     }
@@ -39,10 +37,14 @@ extension Watcher {
                 if let open = await place.room.invites.first { open } else {
                     try await place.room.invite(uses: Limits.members - 1, lifetime: lifetime)
                 }
-            screen.say("To join, others run this with their own copy of the file:")
-            screen.say("    huddle watch FILE --join \(Style.bold(invite.code))")
+            let isShared: Bool = plan.shares || films.isStreaming
+            let command: String = isShared ? "huddle watch" : "huddle watch FILE"
+            screen.say(
+                "To join, others run this\(isShared ? "" : " with their own copy of the file"):"
+            )
+            screen.say("    \(command) --join \(Style.bold(invite.code))")
             screen.say("Where the code is not found, they use the link:")
-            screen.say("    huddle watch FILE --join '\(invite.link)'")
+            screen.say("    \(command) --join '\(invite.link)'")
             screen.tell("invite", ["code": .string(invite.code), "link": .string(invite.link)])
         } catch {
             screen.note(error.description, style: .yellow)
@@ -73,7 +75,13 @@ extension Watcher {
             case .returned(let participant): announce("\(participant) is back")
             case .away(let participant): announce("\(participant) is unreachable")
             // What it was called is forgotten with it.
-            case .left(let participant): announce("\(news.name(participant.participantID)) left")
+            case .left(let participant):
+                // A viewer who has restarted is a new participant, and the old one expires later.
+                let name: String = news.name(participant.participantID)
+                let isBack: Bool = await session.participants.contains {
+                    $0.isPresent && $0.description == name
+                }
+                if !isBack { announce("\(name) left") }
             case .profile(let participant): note(participant)
             case .lead: break
             }
@@ -96,6 +104,17 @@ extension Watcher {
         errors.hear(await board.all.map { ($0.participant.participantID, $0.value) })
     }
 
+    /// Tells the others whether this player keeps up, and learns the same of theirs.
+    func compareProgress() async {
+        guard let own = view?.participant else { return }
+        let (board, isBehind): (Latest, Bool) = (session.latest("behind"), isBehind)
+        if isBehind != behind.contains(own) { try? await board.set(isBehind ? [1] : [0]) }
+        behind = Set(
+            await board.all.filter { $0.value == [1] }.map(\.participant.participantID)
+                + (isBehind ? [own] : [])
+        )
+    }
+
     func showStatus(isFull: Bool) {
         let state = host.current
         guard let view else { return }
@@ -105,8 +124,8 @@ extension Watcher {
             : clock(state.position)
         let phase = phase(view.timeline)
         let own = view.state.seat(of: view.participant).map { condition($0, view) } ?? "loading"
-        var parts = [isSeeing ? "\(phase.sign) \(position)" : "✗"]
-        if isSeeing, own != "ready" { parts.append("you: \(label(own))") }
+        var parts = [state.isSeeing ? "\(phase.sign) \(position)" : "✗"]
+        if state.isSeeing, own != "ready" { parts.append("you: \(label(own))") }
         if state.isOutOfStep { parts.append("out of sync") }
         if let rate = view.timeline?.rate, rate != Timeline.normalRate { parts.append(speed(rate)) }
         let members = view.state.seats.filter {
@@ -183,6 +202,7 @@ extension Watcher {
         guard seat.item == view.state.current else { return "elsewhere" }
         if seat.ready == .zero { return "loading" }
         let own = view.state.seat(of: view.participant)?.card
-        return own.map { ItemMatch($0, seat.card) } == .differs ? "another copy" : "ready"
+        if own.map({ ItemMatch($0, seat.card) }) == .differs { return "another copy" }
+        return behind.contains(seat.participant) ? "stalled" : "ready"
     }
 }

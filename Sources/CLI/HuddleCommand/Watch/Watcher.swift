@@ -1,10 +1,12 @@
 import Huddle
 import HuddleConsole
+import HuddleDesktop
 import HuddleMedia
 import MeshNet
 import MeshPlayback
 import MeshTimeline
 import MeshWire
+import Synchronization
 
 /// Joins one person's player to the room's session of films: what is on, what comes next, who did what.
 @MainActor
@@ -14,6 +16,11 @@ final class Watcher {
     let session: Session
     let host: PlayerHost
     let screen: WatchScreen
+    let films: SharedFilms
+    private let chat: WatchChat
+    private lazy var controls: WatchControls = WatchControls(host: host, port: session.playback) {
+        [weak self] in self?.announce($0)
+    }
     let ending = Ending()
 
     var programme: Programme
@@ -21,7 +28,11 @@ final class Watcher {
     var news = WatchNews()
     /// What was said last; somebody who does a thing again and again is told of once.
     private var lastNews = ""
-    var seeks = SeekThrottle()
+    private var retry: SourceRetry = SourceRetry()
+    /// The failure that was shown last, which a retry does not show again.
+    private var lastFailure: PlayerError?
+    /// The viewers whose players do not keep up, by their own account.
+    var behind: Set<ParticipantID> = []
     var errors = ReportedErrors()
     /// Shows the film to the desktop, once there is one.
     var desktop: Desktop?
@@ -29,15 +40,14 @@ final class Watcher {
     var leader: NodeID?
     /// What the player has on, as the session calls it.
     private var loaded: ItemID?
+    /// The title of this viewer's copy or stream of it; `nil` without either.
+    private(set) var title: String?
     private var isSettled = false
     /// Whether nothing is known yet of the first film.
     private var isOpening = true
-    /// The rate that was asked for last, and when.
-    private var lastRate: (rate: Int32, at: Instant)?
+
     /// The entry that this person went to and the view does not show yet.
     private var lastTurn: (entry: UInt64, at: Instant)?
-    /// The suspension of a person who stands while the others go on.
-    private var absence: UInt64?
 
     /// The one session of a room in which its films run.
     private static let sessionName = "films"
@@ -46,36 +56,41 @@ final class Watcher {
         (self.plan, self.place) = (plan, place)
         screen = WatchScreen(isJSON: plan.wantsJSON)
         do {
-            session = try await place.room.standingSession(Self.sessionName)
+            host = try PlayerHost(options: plan.player, settings: plan.settings)
         } catch {
             throw Failure(error)
         }
         do {
-            host = try PlayerHost(options: plan.player, settings: plan.settings)
+            let sharing: FileSharing = try await FileSharing(Self.sessionName, in: place.room)
+            (session, films) = (sharing.session, SharedFilms(sharing))
+            chat = await WatchChat(in: place.room, as: plan.name, screen: screen, host: host)
         } catch {
             throw Failure(error)
         }
         var items: [MediaItem] = []
         for target in plan.targets {
-            do throws(MediaItemError) {
+            do {
                 items.append(
-                    WatchPlan.isAddress(target)
-                        ? try await MediaItem(
-                            address: target,
-                            in: session.playback,
-                            isPrivate: plan.isPrivate
-                        )
-                        : try await MediaItem(
-                            file: target,
-                            in: session.playback,
-                            isPrivate: plan.isPrivate
-                        )
+                    try await MediaItem(target, in: session.playback, isPrivate: plan.isPrivate)
                 )
             } catch {
                 throw Failure(error)
             }
         }
         programme = Programme(items)
+    }
+
+    /// Offers the films with these indices to the others, and shows how far hashing them is.
+    func share(_ indices: some Sequence<Int>, showsProgress: Bool) async throws(Failure) {
+        for index in indices where plan.shares {
+            let (item, meter): (MediaItem, SharedMeter) = (programme.items[index], SharedMeter())
+            defer { if showsProgress { meter.value.withLock { $0.clear() } } }
+            try await films.offer(plan.targets[index], as: item.id) { done, total in
+                if showsProgress {
+                    meter.value.withLock { $0.show("reading \(item.title)", done: done, of: total) }
+                }
+            }
+        }
     }
 
     /// Watches until the person, or a signal, ends it; answers the exit code.
@@ -93,8 +108,21 @@ final class Watcher {
                 style: .yellow
             )
         }
-        await greet()
         ending.followSignals()
+        let hashing: Task<Void, Never> = Task {
+            do throws(Failure) {
+                try await share(programme.items.indices.prefix(1), showsProgress: true)
+            } catch {
+                if !Task.isCancelled { screen.note(error.message, style: .red) }
+                ending.end(ExitCode.failure)
+            }
+        }
+        let end: Task<Int32, Never> = Task {
+            defer { hashing.cancel() }
+            return await ending.wait()
+        }
+        await hashing.value
+        await greet()
         host.link.connect(to: session, isJoined: true) { [host] in host.current.standing }
         if !plan.waits.isEmpty { host.link.tell { [plan] in $0.wait(for: plan.waits) } }
         let input = WatchInput(isJSON: plan.wantsJSON)
@@ -103,9 +131,17 @@ final class Watcher {
             Task { await followPeople() }, Task { await followRoom() },
             Task { await followDesktop() },
             Task { await follow(input) },
-            Task { await tick() },
+            Task { await tick(input) }, Task { await chat.receive() },
+            Task { await films.follow { await openShared() } },
+            Task {
+                do throws(Failure) {
+                    try await share(programme.items.indices.dropFirst(), showsProgress: false)
+                } catch {
+                    if !Task.isCancelled { screen.note(error.message, style: .yellow) }
+                }
+            },
         ]
-        let code = await ending.wait()
+        let code = await end.value
         for task in tasks { task.cancel() }
         input.end()
         screen.end()
@@ -119,6 +155,7 @@ final class Watcher {
         for await view in await session.playback.views() {
             let old = self.view
             self.view = view
+            controls.note(old?.timeline, view.timeline)
             if view.state.currentEntry == lastTurn?.entry { lastTurn = nil }
             if !isSettled {
                 isSettled = true
@@ -128,7 +165,7 @@ final class Watcher {
                 lastNews = line
                 announce(line)
             }
-            if let item = self.view?.state.current, item != loaded { open(item) }
+            if let item = self.view?.state.current, item != loaded { await open(item) }
             // The last who could play it is gone: said once more that it cannot be played, the room goes on.
             if !view.state.isPlayable, entry(1) != nil,
                 let impossibility = view.state.seat(of: view.participant)?.impossibility
@@ -149,6 +186,7 @@ final class Watcher {
         let others = view.state.seats.map(\.participant).filter {
             $0 != view.participant && view.present.contains($0)
         }
+        if programme.items.isEmpty, view.state.current == nil { announce("nothing is playing yet") }
         guard others.isEmpty, let first = programme.entries.first else {
             if programme.items.count > max(view.state.playlist.count, 1) {
                 announce("using the session's playlist; your additional files were not added")
@@ -172,23 +210,50 @@ final class Watcher {
         await submit(.rules(rules))
     }
 
-    private func open(_ item: ItemID) {
+    private func open(_ item: ItemID) async {
         guard let view else { return }
-        loaded = item
-        seeks = SeekThrottle()
-        guard let index = programme.index(for: item, in: view.state) else {
-            let title = view.state.playlist.first { $0.item == item }?.card.title ?? ""
-            host.unload()
-            isOpening = false
-            return announce(
-                "the others are watching \(title.isEmpty ? "a film" : title); none of your "
-                    + "files matches it"
-            )
+        (loaded, title, lastFailure, retry) = (item, nil, nil, SourceRetry())
+        if let index = programme.index(for: item, in: view.state) {
+            let copy: MediaItem = programme.items[index]
+            retry = SourceRetry(plan.targets[index])
+            return load(copy.source, as: item, card: copy.card, title: copy.title)
         }
-        let copy = programme.items[index]
-        if programme.items.count > 1 { announce("now playing: \(copy.title)") }
-        screen.tell("item", ["title": .string(copy.title)])
-        host.load(copy.source, as: item, card: copy.card)
+        guard await films.film(for: item) == nil else { return await openShared() }
+        let name: String = view.state.playlist.first { $0.item == item }?.card.title ?? ""
+        host.unload()
+        isOpening = false
+        announce(
+            "the others are watching \(name.isEmpty ? "a film" : name); "
+                + (programme.items.isEmpty ? "it is not shared" : "none of your files matches it")
+                + ". Name your own copy after 'huddle watch', or ask someone who has it to add --share"
+        )
+    }
+
+    /// Streams the current item, if this viewer lacks it and somebody shares it.
+    private func openShared() async {
+        guard let item = loaded, let film = await films.film(for: item), loaded == item,
+            title == nil
+        else { return }
+        title = film.name
+        do {
+            let source: PlayerSource = try await films.stream(film)
+            guard loaded == item else { return }
+            let card: ItemCard? = view?.state.playlist.first { $0.item == item }?.card
+            load(source, as: item, card: card ?? ItemCard(), title: film.name)
+        } catch {
+            announce("cannot stream \(film.name): \(error)")
+        }
+    }
+
+    private func load(_ source: PlayerSource, as item: ItemID, card: ItemCard, title: String) {
+        self.title = title
+        if programme.items.count > 1 || source.isUntrusted { announce("now playing: \(title)") }
+        screen.tell("item", ["title": .string(title)])
+        var source: PlayerSource = source
+        source.subtitles += plan.subtitles.map { PlayerSource(file: $0) }.filter {
+            !source.subtitles.contains($0)
+        }
+        host.load(source, as: item, card: card)
     }
 
     /// Says it in the terminal and over the picture.
@@ -218,7 +283,7 @@ final class Watcher {
         let patience = SystemClock.now() + .seconds(10)
         for await wish in input.wishes {
             while isOpening, SystemClock.now() < patience, !Task.isCancelled,
-                wish != .key(.quit), wish != .request(.quit)
+                wish.needsItem
             {
                 await host.loop.sleep(for: .milliseconds(20))
             }
@@ -230,79 +295,28 @@ final class Watcher {
         switch wish {
         case .request(let request): await take(request)
         case .invite: await invite()
-        case .key(let key):
-            let request = key.request(
-                isRunning: isRunning,
-                rate: wishedRate(now: SystemClock.now()),
-                frame: host.current.frame
-            )
-            if let request { await take(request) } else { stepAside() }
+        case .draft(let text): screen.prompt(text)
+        case .chat(let text):
+            screen.prompt(nil)
+            Task { await chat.send(text) }
+        case .key(.pauseAlone): controls.toggleAlone()
+        case .key(.undo): controls.undo()
+        case .key(.help):
+            for line in TerminalKeys.help { screen.note(line, style: .dim) }
+            host.overlay(TerminalKeys.help.dropLast())
+        case .key(let key): if let request = controls.request(for: key) { await take(request) }
         }
     }
 
     func take(_ request: MediaRequest) async {
         switch request {
-        case .play where !hasCopy, .pause where !hasCopy, .playPause where !hasCopy:
-            announce("cannot play or pause: you have no copy of this item")
-        case .play: host.play()
-        case .pause: host.pause()
-        case .playPause: isRunning ? host.pause() : host.play()
-        case .skip(let time):
-            move(to: (seeks.place(now: SystemClock.now()) ?? host.current.position) + time)
-        case .seek(let itemTime): move(to: itemTime)
-        case .rate(let rate):
-            lastRate = (rate, SystemClock.now())
-            host.change(rate: rate)
-        case .volume(let volume): host.turn(to: volume, isMuted: host.current.isMuted)
         case .next: await turn(by: 1)
         case .previous: await turn(by: -1)
         case .quit: ending.end(ExitCode.success)
+        case .play where title == nil, .pause where title == nil, .playPause where title == nil:
+            announce("cannot play or pause: you have no copy of this item")
+        default: controls.perform(request)
         }
-    }
-
-    /// The rate of what is on, or what it is about to be: who presses twice wants twice as much.
-    private func wishedRate(now: Instant) -> Int32 {
-        if let lastRate, now - lastRate.at < SeekThrottle.pause { return lastRate.rate }
-        return view?.timeline?.rate ?? Timeline.normalRate
-    }
-
-    private var hasCopy: Bool {
-        guard let state = view?.state, let item = state.current else { return false }
-        return programme.index(for: item, in: state) != nil
-    }
-
-    private var isRunning: Bool {
-        // What cannot be seen runs for the others alone; who wants to play it has it opened once more.
-        guard isSeeing else { return false }
-        return absence == nil ? view?.timeline?.isMeantToRun ?? false : host.current.isRunning
-    }
-
-    private func move(to itemTime: Int64) {
-        guard !host.current.isStream else { return announce("this stream is not seekable") }
-        let end = host.current.duration
-        seeks.want(min(max(itemTime, 0), end > 0 ? end : .max))
-        moveOn()
-    }
-
-    private func moveOn() {
-        guard let itemTime = seeks.take(now: SystemClock.now()) else {
-            // What everybody sees next is shown to the one who moves at least in figures.
-            if let target = seeks.target { host.show(clock(target)) }
-            return
-        }
-        host.seek(to: itemTime)
-    }
-
-    /// Stands while the others go on, or goes where they are.
-    private func stepAside() {
-        if let absence {
-            self.absence = nil
-            host.link.tell { $0.end(absence) }
-            return announce("rejoined group playback")
-        }
-        absence = host.link.tell { $0.begin(.userActionRequired) }
-        host.pause()
-        announce("paused for you only; press P to rejoin the others")
     }
 
     private func turn(by count: Int) async {
@@ -334,6 +348,9 @@ final class Watcher {
         for await event in host.events {
             switch event {
             case .key(let key): await take(.key(key))
+            case .chat(let text): await take(.chat(text))
+            case .seekIgnored:
+                announce("your player is not where the others are, so that seek was undone")
             case .refused(let error): announce(error.description)
             case .state(let state):
                 if state.stage != stage { entered(state) }
@@ -346,6 +363,7 @@ final class Watcher {
     private func entered(_ state: PlayerState) {
         switch state.stage {
         case .empty, .loading: return
+        case .failed(lastFailure): break
         case .shown:
             guard state.isStream else { break }
             announce(
@@ -354,6 +372,7 @@ final class Watcher {
                     + "use a local copy on each machine to stay in sync"
             )
         case .failed(let error):
+            lastFailure = error
             screen.note(error.description, style: .red)
             let next = entry(1) == nil ? "" : "; the item is skipped if no participant can play it"
             screen.say(Style.dim("press space to retry\(next)"))
@@ -361,18 +380,26 @@ final class Watcher {
         isOpening = false
     }
 
-    /// Whether there is a film here, or about to be.
-    var isSeeing: Bool {
-        switch host.current.stage {
-        case .loading, .shown: true
-        case .empty, .failed: false
-        }
+    /// Whether this viewer's player is frozen, or has stopped short of the group.
+    var isBehind: Bool {
+        let state: PlayerState = host.current
+        guard state.stage == .shown, state.isSeekable, !state.isRunning,
+            view?.timeline?.phase != .ended
+        else { return state.isFrozen || state.isOutOfStep }
+        return state.isFrozen || (host.groupPosition ?? 0) - state.position > 2_000_000_000
     }
 
-    private func tick() async {
+    private func tick(_ input: WatchInput) async {
         var count = 0
         while !Task.isCancelled {
-            moveOn()
+            controls.flush()
+            input.resume()
+            if let view, let line = news.waitNotice(view, now: SystemClock.now()) { announce(line) }
+            controls.isWaiting = news.isWaiting
+            if retry.isDue(host.current, isBehind: isBehind, now: SystemClock.now()) {
+                host.reload()
+            }
+            if count % 10 == 0 { for line in await films.takeFailures() { announce(line) } }
             // A person watches the film and not the terminal; a program that is gone watches nothing.
             if plan.wantsJSON, isAbandoned(1) {
                 Terminal.log("huddle: output closed; exiting")
@@ -380,8 +407,9 @@ final class Watcher {
             }
             if count % 10 == 0 { await compareErrors() }
             if count % 5 == 0 {
+                await compareProgress()
                 showStatus(isFull: count % 10 == 0)
-                await desktop?.update(mediaStatus)
+                desktop?.update(mediaStatus)
             }
             count += 1
             try? await Task.sleep(for: .milliseconds(100))
@@ -389,9 +417,16 @@ final class Watcher {
     }
 }
 
+private final class SharedMeter: Sendable {
+    let value: Mutex<TransferMeter> = Mutex(TransferMeter())
+}
+
 extension PlayerState {
+    /// Whether there is a film here, or about to be.
+    var isSeeing: Bool { stage == .loading || stage == .shown }
+
     /// Whether what is on can only be played as it comes.
-    fileprivate var isStream: Bool { stage == .shown && !isSeekable }
+    var isStream: Bool { stage == .shown && !isSeekable }
 
     /// What a player does by itself as it comes to a session.
     fileprivate var standing: Coordinator.Standing {

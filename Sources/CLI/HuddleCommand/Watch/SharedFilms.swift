@@ -1,0 +1,118 @@
+import Huddle
+import HuddleConsole
+import HuddleMedia
+import MeshContent
+import MeshStore
+import MeshTimeline
+import MeshWire
+
+/// Offers this viewer's films to the others, and streams theirs.
+///
+/// Films and subtitles are attachments of the session, whose metadata name their playlist item.
+@MainActor
+final class SharedFilms {
+    private static let filmType: String = "application/x-huddle-film"
+    private static let subtitleType: String = "application/x-huddle-subtitle"
+    private static let cacheBytes: Int = 512 << 20
+    private static let subtitleBytes: Int = 16 << 20
+    private static let subtitleLimit: Int = 16
+
+    private let sharing: FileSharing
+
+    private var offered: [Attachment] = []
+    private var streamed: [Attachment] = []
+    private var server: RangeServer?
+    private var wasAvailable: Bool = true
+
+    init(_ sharing: FileSharing) { self.sharing = sharing }
+
+    var isStreaming: Bool { !streamed.isEmpty }
+
+    /// Calls `changed` whenever the shared films change, until the task is cancelled.
+    func follow(changed: () async -> Void) async {
+        for await _ in await sharing.attachments() { await changed() }
+    }
+
+    /// Hashes a film and its subtitles, and offers them as `item`.
+    func offer(
+        _ target: MediaTarget,
+        as item: ItemID,
+        progress: @escaping @Sendable (_ done: UInt64, _ total: UInt64) -> Void
+    ) async throws(Failure) {
+        guard case .file(let film, let named) = target else { return }
+        let subtitles: [FilePath] =
+            named + MediaTarget.sidecars(of: film).filter { !named.contains($0) }
+        // The film comes last, so that a guest who sees it also sees its subtitles.
+        for path in subtitles.prefix(Self.subtitleLimit) + [film] {
+            do {
+                let source: FileSource = try FileSource(path.resolved())
+                guard source.fileCount == nil else { continue }
+                let type: String = path == film ? Self.filmType : Self.subtitleType
+                offered.append(
+                    try await sharing.offer(
+                        source,
+                        name: "\(path.name)",
+                        type: type,
+                        metadata: item.bytes
+                    ) {
+                        progress($0, source.shape.size)
+                    }
+                )
+            } catch {
+                throw Failure("file", "cannot share \(path.name): \(error)")
+            }
+        }
+    }
+
+    private var attachments: [Attachment] {
+        get async { await sharing.attachments().first { @Sendable _ in true } ?? [] }
+    }
+
+    func film(for item: ItemID) async -> Attachment? {
+        await attachments.last { $0.type == Self.filmType && $0.metadata == item.bytes }
+    }
+
+    /// Streams a film in place of the previous one.
+    func stream(_ film: Attachment) async throws -> PlayerSource {
+        for old in exchange(&streamed, with: []) { await sharing.release(old) }
+        var contents: Set<ContentID> = [film.content]
+        let subtitles: [Attachment] = await attachments.filter {
+            $0.type == Self.subtitleType && ($0.sender, $0.metadata) == (film.sender, film.metadata)
+                && $0.size <= Self.subtitleBytes && contents.insert($0.content).inserted
+        }
+        streamed = [film] + subtitles.prefix(Self.subtitleLimit)
+        var streams: [ContentStream] = []
+        for file in streamed {
+            streams.append(try await sharing.stream(file, capacity: Self.cacheBytes))
+        }
+        let server: RangeServer = try server ?? RangeServer()
+        self.server = server
+        let sources: [PlayerSource] = try server.serve(streams).map {
+            try PlayerSource(address: $0)
+        }
+        var source: PlayerSource = sources[0]
+        (source.subtitles, source.isUntrusted) = (Array(sources.dropFirst()), true)
+        return source
+    }
+
+    /// Describes each file that can no longer be served, fetched or cached, once.
+    func takeFailures() async -> [String] {
+        var lines: [String] = []
+        if let film = streamed.first, case let isAvailable = await sharing.isAvailable(film),
+            exchange(&wasAvailable, with: isAvailable), !isAvailable
+        {
+            lines.append(
+                "the viewer who shares \(film.name) has gone; only the parts that others have cached will play"
+            )
+        }
+        for file in offered + streamed {
+            guard let error = await sharing.failure(of: file) else { continue }
+            lines.append(
+                "cannot \(offered.contains(file) ? "share" : "cache") \(file.name): \(error)"
+            )
+            offered.removeAll { $0 == file }
+            streamed.removeAll { $0 == file }
+        }
+        return lines
+    }
+}

@@ -1,0 +1,67 @@
+import Huddle
+package import MeshStore
+
+/// What a node does with files that are sent to it.
+package struct AcceptPolicy: Sendable {
+    package enum Mode: String, CaseIterable, Sendable {
+        case none, ask, all
+    }
+
+    package let mode: Mode
+    package let folder: FilePath
+
+    package init(mode: Mode, folder: FilePath) { (self.mode, self.folder) = (mode, folder) }
+}
+
+/// Where a transfer stands at one node.
+package enum FileState: String, CaseIterable, Codable, Sendable {
+    case offered, receiving, complete, declined, failed
+    /// Accepted, but nobody in reach has the missing parts.
+    case waiting
+}
+
+/// A file or folder that was sent to the room.
+package struct FileInfo: Codable, Sendable {
+    package struct Recipient: Codable, Sendable {
+        package let name: String
+        package let fingerprint: String
+        package let state: FileState
+        package let bytesDone: UInt64
+        /// Whether it is in the room, or was a moment ago.
+        package let isReachable: Bool
+    }
+
+    package let id: String
+    package let name: String
+    package let bytes: UInt64
+    /// The number of files, if it is a folder.
+    package let files: Int?
+    package let from: String
+    package let isLocal: Bool
+    package let state: FileState
+    package let bytesDone: UInt64
+    /// The file once it is complete, and before that its folder.
+    package let path: String?
+    package let failure: String?
+    /// The others' progress, on the sender.
+    package var recipients: [Recipient] = []
+    /// The links and special files that were left out; only in the response to `files.send`.
+    package var skipped: [String]?
+}
+
+/// The response to a request about one file.
+package struct FileReply: Codable, Sendable {
+    package let file: FileInfo
+}
+
+/// The response to `files.list`.
+package struct FileList: Codable, Sendable {
+    package struct Hashing: Codable, Sendable {
+        package let bytes: UInt64
+        package var bytesDone: UInt64
+    }
+
+    package let files: [FileInfo]
+    /// The sources that are being read, by their percent-encoded paths.
+    package let hashing: [String: Hashing]
+}

@@ -1,0 +1,83 @@
+import Foundation
+import TestSupport
+import Testing
+
+private let hasDesktopTools =
+    ["dbus-run-session", "playerctl"].allSatisfy {
+        FileManager.default.isExecutableFile(atPath: "/usr/bin/\($0)")
+    }
+    && ["dbus", "gi"].allSatisfy {
+        FileManager.default.fileExists(atPath: "/usr/lib/python3/dist-packages/\($0)")
+    }
+
+@Suite(
+    "The desktop, on a private bus",
+    .enabled(
+        if: hasDesktopTools && TestFilm.isPossible,
+        "needs dbus, playerctl, python3-dbus, python3-gi and mpv"
+    )
+)
+struct DesktopTests {
+    /// Plays logind: it logs when a lock is taken and released, and announces sleep on request.
+    private static let login = """
+        import dbus, dbus.service, os
+        from dbus.mainloop.glib import DBusGMainLoop
+        from gi.repository import GLib
+        MANAGER = "org.freedesktop.login1.Manager"
+        class Login(dbus.service.Object):
+            @dbus.service.method(MANAGER, "ssss", "h")
+            def Inhibit(self, what, who, why, mode):
+                reader, writer = os.pipe()
+                lock = dbus.types.UnixFd(writer)
+                os.close(writer)
+                print("took", what, flush=True)
+                GLib.io_add_watch(reader, GLib.IO_HUP, lambda *_: print("released", what, flush=True))
+                return lock
+            @dbus.service.signal(MANAGER, "b")
+            def PrepareForSleep(self, value): pass
+            @dbus.service.method(MANAGER, "b", "")
+            def Announce(self, value): self.PrepareForSleep(value)
+        bus = dbus.SessionBus(mainloop=DBusGMainLoop())
+        login, name = Login(bus, "/org/freedesktop/login1"), dbus.service.BusName("org.freedesktop.login1", bus)
+        print("ready", flush=True)
+        GLib.MainLoop().run()
+        """
+
+    private static let script = """
+        export DBUS_SYSTEM_BUS_ADDRESS=$DBUS_SESSION_BUS_ADDRESS
+        soon() { until eval "$1"; do [ $SECONDS -lt 90 ] || { echo "never: $1" >&2; exit 1; }; sleep 0.05; done; }
+        player() { DBUS_SYSTEM_BUS_ADDRESS=unix:path=none playerctl "$@"; }
+        call() { dbus-send --print-reply --dest="$1" "${@:2}"; }
+        announce() { call org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager.Announce boolean:$1; }
+        trap 'kill $(jobs -p)' EXIT
+        /usr/bin/python3 login.py >locks &
+        soon 'grep ready locks'
+        huddle watch film.mkv --headless --loopback --json >events &
+        name=org.mpris.MediaPlayer2.huddle.instance$!
+        soon '[ "$(player metadata mpris:length)" = 100000000 ]'
+        [ "$(player status)" = Paused ] && [ "$(player metadata title)" = film.mkv ]
+        call $name /org/mpris/MediaPlayer2 org.freedesktop.DBus.Introspectable.Introspect | grep SetPosition
+        player position 12; soon '[ "$(player position)" = 12.000000 ]'
+        player position 5+; soon '[ "$(player position)" = 17.000000 ]'
+        player volume 0.5; soon '[ "$(player volume)" = 0.500000 ]'
+        player play; soon 'grep "took idle" locks'
+        announce true; soon 'grep "released sleep" locks && grep aside events'
+        announce false; soon '[ $(grep -c "took sleep" locks) = 2 ] && tail -1 events | grep "running.*ready"'
+        player stop; soon '[ "$(player status)" = Paused ] && [ $(grep -c "took idle" locks) = $(grep -c "released idle" locks) ]'
+        call $name /org/mpris/MediaPlayer2 org.mpris.MediaPlayer2.Quit || true
+        wait $!
+        """
+
+    @Test("media keys, introspection, the screen and sleep")
+    func desktop() throws {
+        let home = try Home()
+        defer { home.remove() }
+        try Self.login.write(toFile: home.folder + "/login.py", atomically: true, encoding: .utf8)
+        try Self.script.write(toFile: home.folder + "/script", atomically: true, encoding: .utf8)
+        try home.shell(
+            "ffmpeg -v error -nostdin -f lavfi -i testsrc2=size=64x36:rate=10 -t 100 film.mkv"
+        )
+        let outcome = try home.startShell("dbus-run-session -- bash -e script").finish()
+        #expect(outcome.code == 0, "\(outcome.errors)")
+    }
+}
