@@ -5,7 +5,7 @@ package import HuddleConsole
 package struct Benchmark {
     package static let names: [String] = [
         "failover", "coding", "activities", "bulk", "messages", "fast", "ping", "thin", "lossy",
-        "grid", "handshake", "memory", "fanout", "tcp", "soak", "playback",
+        "grid", "handshake", "memory", "fanout", "tcp", "soak", "playback", "swarm",
     ]
 
     package var isJSON: Bool = false
@@ -35,6 +35,9 @@ package struct Benchmark {
                 rates: megabitsPerSecond.map { [$0 * 1_000_000] } ?? [100_000_000, 10_000_000],
                 duration: .seconds(seconds ?? 20)
             ).run()
+        case "swarm":
+            try SwarmBench(isJSON: isJSON, bitsPerSecond: (megabitsPerSecond ?? 100) * 1_000_000)
+                .run()
         case "soak": try SoakBench(isJSON: isJSON, duration: .seconds(seconds ?? 600)).run()
         case "playback":
             try PlaybackBench(

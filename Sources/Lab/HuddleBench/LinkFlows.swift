@@ -144,10 +144,14 @@ final class TCPFlow: LinkFlow {
     func stop() { state.stop() }
 
     /// Starts both ends.
-    init(over link: RateLink) throws(SystemError) {
-        let address = RateLink.farAddress.with(port: Self.port)
+    init(
+        from near: NetworkNamespace,
+        to far: NetworkNamespace,
+        at host: SocketAddress
+    ) throws(SystemError) {
+        let address = host.with(port: Self.port)
         // It listens before the other end asks.
-        let listener = try link.far.perform { () throws(SystemError) in
+        let listener = try far.perform { () throws(SystemError) in
             try TCPConnection.Listener(at: address)
         }
         state.start { [state] () throws(SystemError) in
@@ -159,7 +163,7 @@ final class TCPFlow: LinkFlow {
         }
         state.start { [state] () throws(SystemError) in
             let payload = [UInt8](repeating: 7, count: 64 << 10)
-            let connection = try link.near.perform { () throws(SystemError) in
+            let connection = try near.perform { () throws(SystemError) in
                 try TCPConnection(to: address, congestion: "cubic", patience: .seconds(2))
             }
             // Once the other end has stopped, its reset ends the last write.

@@ -131,7 +131,7 @@ final class RateLink: Sendable {
     }
 
     /// Runs lines of a shell in a network; throws what the first that fails says.
-    private static func run(
+    static func run(
         in network: NetworkNamespace,
         _ lines: String...
     ) throws(Failure) {

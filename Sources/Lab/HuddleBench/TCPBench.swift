@@ -140,7 +140,9 @@ struct TCPBench {
 
     private static func flow(over link: RateLink, isOurs: Bool) throws(Failure) -> any LinkFlow {
         do {
-            return isOurs ? try MeshFlow(over: link) : try TCPFlow(over: link)
+            return isOurs
+                ? try MeshFlow(over: link)
+                : try TCPFlow(from: link.near, to: link.far, at: RateLink.farAddress)
         } catch {
             throw Failure("system", "a flow cannot start: \(error)")
         }

@@ -1,0 +1,175 @@
+"""Measures shared films and large transfers in a network namespace; started by Tools/bench-share."""
+
+import filecmp
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Any
+
+from durability import HUDDLE, Node, retry, room
+
+
+def shell(script: str, *prefix: str) -> None:
+    subprocess.run([*prefix, "sh", "-ec", script], check=True)
+
+
+class Viewer:
+    """A `huddle watch` behind its own port of the bridge, observed through its player's socket."""
+
+    def __init__(self, stack: ExitStack, folder: Path, index: int) -> None:
+        self.stack, self.home = stack, folder / f"viewer{index}"
+        self.home.mkdir(mode=0o700)
+        self.events: list[dict[str, Any]] = []
+        holder = self.spawn(["unshare", "--net", "sh", "-c", "echo; exec cat"])
+        assert holder.stdout and holder.stdout.readline()
+        self.enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+        limit = "root tbf rate 100mbit burst 16k latency 20ms"
+        shell(f"""ip link add port{index} type veth peer name eth0 netns {holder.pid}
+            ip link set port{index} master lan up; tc qdisc add dev port{index} {limit}""")
+        shell(f"""ip addr add 10.79.0.{index + 1}/24 dev eth0; ip link set eth0 gso_max_segs 1 up
+            ip link set lo up; tc qdisc add dev eth0 {limit}""", *self.enter)
+
+    def spawn(self, command: list[str]) -> subprocess.Popen[str]:
+        variables = {"HOME": str(self.home), "XDG_RUNTIME_DIR": str(self.home), "PATH": os.environ["PATH"]}
+        process = subprocess.Popen(
+            command, env=variables, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.stack.callback(process.wait)
+        self.stack.callback(process.terminate)
+        return process
+
+    def start(self, *words: str) -> None:
+        self.process = self.spawn([
+            *self.enter, HUDDLE, "watch", "--headless", "--json", "--name", self.home.name,
+            "--player-socket", f"{self.home}/mpv", *words])
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def read(self) -> None:
+        for line in self.process.stdout or []:
+            self.events.append(json.loads(line))
+
+    def say(self, line: str) -> None:
+        print(line, file=self.process.stdin, flush=True)
+
+    def position(self) -> float | None:
+        """The position of a player that is showing one frame after another."""
+        with suppress(OSError), socket.socket(socket.AF_UNIX) as link:
+            link.connect(f"{self.home}/mpv")
+            for name in "core-idle", "time-pos":
+                link.sendall(json.dumps({"command": ["get_property", name]}).encode() + b"\n")
+            replies = (reply for reply in map(json.loads, link.makefile()) if "error" in reply)
+            idle, position = next(replies).get("data"), next(replies).get("data")
+            return float(position) if idle is False and position is not None else None
+        return None
+
+
+def in_sync(viewers: list[Viewer], after: float = 0, before: float = 1e9) -> bool:
+    """Whether all players run within two frames of each other."""
+    positions = [position for viewer in viewers if (position := viewer.position()) is not None]
+    return (len(positions) == len(viewers) and max(positions) - min(positions) < 0.085
+            and after <= positions[0] <= before)
+
+
+def film(seconds: str = "300", keyint: str = "50") -> bool:
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        shell(f"""cd {folder}; ip link add lan type bridge; ip link set lan up
+            ffmpeg -v error -f lavfi -i testsrc2=size=320x180:rate=25 -f lavfi -i sine -t 20 -c:a aac \
+                -c:v libx264 -preset ultrafast -g {keyint} -b:v 8M -maxrate 8M -bufsize 2M -nal-hrd cbr a.mkv
+            ffmpeg -v error -stream_loop 99 -i a.mkv -c copy film.mkv; touch -d -1hour film.mkv; sync""")
+        host, *guests = viewers = [Viewer(stack, folder, index) for index in range(4)]
+        host.start(f"{folder}/film.mkv", "--share")
+        hashing = retry(lambda: bool(host.events))
+        host.say("seek 100")
+        host.say("play")
+        retry(lambda: in_sync([host], 100))
+        joins = []
+        for guest in guests:
+            guest.start("--join", host.events[0]["code"])
+            joins.append(retry(lambda: in_sync([host, guest])))
+        seeks = []
+        for target in 1500.3, 703.9, 1207.5, 1809.1, 405.7:
+            time.sleep(5)
+            guests[0].say(f"seek {target}")
+            seeks.append(retry(lambda: in_sync(viewers, target, target + 60)))
+        stalls, end = 0, time.monotonic() + int(seconds)
+        while time.monotonic() < end:
+            stalls += sum(viewer.position() is None for viewer in viewers)
+            time.sleep(0.1)
+        size = (folder / "film.mkv").stat().st_size / 1e9
+        print(f"{size:.2f} GB hashed in {hashing:.1f} s; playing in sync",
+              ", ".join(f"{delay:.2f}" for delay in joins), "s after a guest starts and",
+              ", ".join(f"{delay:.2f}" for delay in seeks), f"s after a seek; {stalls} stalled samples")
+    return max(joins) <= 3 and max(seeks) <= 2 and stalls == 0
+
+
+def offer(sender: Node, receiver: Node, megabytes: int) -> str:
+    """Sends a file of random blocks; returns its ID once the receiver has accepted it."""
+    block = os.urandom(1_000_000)
+    with open(sender.folder / "file", "wb") as file:
+        for _ in range(megabytes):
+            file.write(block)
+    label = sender.ask("files.send", 600, path=f"{sender.folder}/file")["file"]["id"]
+    retry(lambda: receiver.ask("files.accept", file=label, folder=str(receiver.folder)))
+    return str(label)
+
+
+def progress(node: Node) -> float:
+    """The share that has arrived, or infinity once the file has its name."""
+    for file in node.ask("files.list")["files"]:
+        return float("inf") if file["state"] == "complete" else float(file["bytesDone"] / file["bytes"])
+    return 0
+
+
+def finish(sender: Node, receiver: Node) -> bool:
+    while progress(receiver) <= 1:
+        time.sleep(0.1)
+    return filecmp.cmp(sender.folder / "file", receiver.folder / "file", shallow=False)
+
+
+def large() -> bool:
+    def peak(node: Node) -> int:
+        assert node.process
+        return int(Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0])
+
+    with room(2, "available") as nodes:
+        before = [peak(node) for node in nodes]
+        offer(nodes[0], nodes[1], 5000)
+        is_equal = finish(*nodes)
+        growth = [(peak(node) - old) / 1024 for node, old in zip(nodes, before)]
+        print(f"5 GB: peak memory grew by {growth[0]:.0f} MiB at the sender and {growth[1]:.0f} MiB"
+              f" at the receiver; the copy is {'equal' if is_equal else 'DIFFERENT'}")
+        return is_equal and max(growth) <= 64
+
+
+def kills() -> bool:
+    def sent() -> int:
+        return int(Path("/proc/net/dev").read_text().split("lo:")[1].split()[0])
+
+    with room(2, "available") as (sender, receiver):
+        before = sent()
+        offer(sender, receiver, 300)
+        for share in 0.25, 0.5, 0.75:
+            retry(lambda: progress(receiver) >= share)
+            assert progress(receiver) <= 1, "the transfer ended before the kill"
+            receiver.kill()
+            receiver.start()
+        retry(lambda: progress(receiver) > 0.75)
+        is_equal = finish(sender, receiver)
+        ratio = (sent() - before) / 300e6
+        print(f"300 MB with three kills: {ratio:.3f} times the bytes on the wire;"
+              f" the copy is {'equal' if is_equal else 'DIFFERENT'}")
+        return is_equal and ratio <= 1.1
+
+
+if __name__ == "__main__":
+    shell("ip link set lo up")
+    parts: dict[str, Callable[..., bool]] = {"film": film, "large": large, "kills": kills}
+    sys.exit(0 if parts[sys.argv[1]](*sys.argv[2:]) else 1)
