@@ -49,7 +49,7 @@ extension ConsensusCore {
         self.attempt?.source = source
         self.attempt?.enter(.flushing, now: now)
         if best.head > log.head {
-            self.attempt?.flushed = Log(base: log.headPosition, hash: log.headHash)
+            self.attempt.set(\.flushed, to: Log(base: log.headPosition, hash: log.headHash))
             fetchFlush()
         } else if followsQuorum {
             flushFromCommit()
@@ -66,7 +66,7 @@ extension ConsensusCore {
         guard let position = log.position(at: commit), let hash = log.hash(at: commit),
             attempt.flushed?.base != position
         else { return retry(without: [source.tag]) }
-        self.attempt?.flushed = Log(base: position, hash: hash)
+        self.attempt.set(\.flushed, to: Log(base: position, hash: hash))
         if attempt.promises[source.tag]?.head == position { return finishFlushing() }
         fetchFlush()
     }
@@ -100,7 +100,7 @@ extension ConsensusCore {
             flushed.append(entry, digest: digest)
         }
         let isMoving = flushed.head > (attempt.flushed?.head ?? 0)
-        self.attempt?.flushed = flushed
+        self.attempt.set(\.flushed, to: flushed)
         if flushed.head == wanted.head.index {
             if flushed.headHash == wanted.headHash {
                 finishFlushing()

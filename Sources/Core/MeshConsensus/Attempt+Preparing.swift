@@ -11,12 +11,12 @@ extension ConsensusCore {
         catchUp = nil
         attempt?.epoch = epoch
         attempt?.enter(.preparing, now: now)
-        attempt?.promises = TagMap()
+        attempt.set(\.promises, to: TagMap())
         let promise = ownPromise
         let own = me.tag
         attempt?.promises[own] = promise
         attempt?.source = nil
-        attempt?.flushed = nil
+        attempt.set(\.flushed, to: nil)
         attempt?.tries = old.tries + 1
         tickPreparing()
     }

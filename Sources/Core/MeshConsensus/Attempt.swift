@@ -79,7 +79,7 @@ extension ConsensusCore {
         attempt?.force = force
         if followsMajority, force == .none {
             let voters = voters(besides: members)
-            attempt?.outside = voters
+            attempt.set(\.outside, to: voters)
         }
         statistics.attempts += 1
         tickAttempt()

@@ -94,8 +94,8 @@ extension ConsensusCore {
 
     mutating func askForLog() {
         guard let running = catchUp else { return }
-        catchUp?.phase = .asking
-        catchUp?.staged = nil
+        catchUp.set(\.phase, to: .asking)
+        catchUp.set(\.staged, to: nil)
         delayCatchUpRetry(.milliseconds(50))
         send(
             .join(
@@ -161,20 +161,23 @@ extension ConsensusCore {
             guard let position = log.position(at: index), let hash = log.hash(at: index) else {
                 return
             }
-            catchUp?.staged = .init(replica: nil, log: Log(base: position, hash: hash))
+            catchUp.set(\.staged, to: .init(replica: nil, log: Log(base: position, hash: hash)))
         } else if index >= replica.applied.index, let hash = log.hash(at: index),
             let position = log.position(at: index)
         {
-            catchUp?.staged = .init(replica: nil, log: Log(base: position, hash: hash))
+            catchUp.set(\.staged, to: .init(replica: nil, log: Log(base: position, hash: hash)))
         } else if let checkpoint = checkpoints.last(where: { $0.applied.index == index }) {
-            catchUp?.staged = .init(
-                replica: checkpoint,
-                log: Log(base: checkpoint.applied, hash: checkpoint.appliedHash)
+            catchUp.set(
+                \.staged,
+                to: .init(
+                    replica: checkpoint,
+                    log: Log(base: checkpoint.applied, hash: checkpoint.appliedHash)
+                )
             )
         } else {
             return
         }
-        catchUp?.phase = .entries
+        catchUp.set(\.phase, to: .entries)
         fetchMore()
     }
 
@@ -210,7 +213,7 @@ extension ConsensusCore {
         if running.staged == nil, running.target != nil { stageMain(entries) }
         guard var staged = catchUp?.staged else { return }
         // Taken out of the machine while it grows: two owners would copy the log at each entry.
-        catchUp?.staged = nil
+        catchUp.set(\.staged, to: nil)
         let limit = running.target?.install.previous.index ?? .max
         let before = staged.log.head
         for entry in entries.entries
@@ -237,7 +240,7 @@ extension ConsensusCore {
             staged.log = Log(base: staged.log.headPosition, hash: staged.log.headHash)
             compactLearner()
         }
-        catchUp?.staged = staged
+        catchUp.set(\.staged, to: staged)
         if isMoving {
             catchUp?.progressAt = now
             fetchMore()
@@ -253,8 +256,11 @@ extension ConsensusCore {
     /// Entries that came right behind INSTALL and continue my log need no asking.
     private mutating func stageMain(_ entries: Message.Append) {
         guard entries.previous == log.head, entries.previousHash == log.headHash else { return }
-        catchUp?.staged = .init(replica: nil, log: Log(base: log.headPosition, hash: log.headHash))
-        catchUp?.phase = .entries
+        catchUp.set(
+            \.staged,
+            to: .init(replica: nil, log: Log(base: log.headPosition, hash: log.headHash))
+        )
+        catchUp.set(\.phase, to: .entries)
     }
 
     /// A learner applies nothing before it is a member; its log stays bounded by asking anew.
@@ -305,7 +311,7 @@ extension ConsensusCore {
         }
         let count =
             (Int(manifest.byteCount) + Int(manifest.chunkBytes) - 1) / Int(manifest.chunkBytes)
-        catchUp?.phase = .chunks(manifest, Array(repeating: nil, count: count))
+        catchUp.set(\.phase, to: .chunks(manifest, Array(repeating: nil, count: count)))
         catchUp?.progressAt = now
         requestChunks()
     }
@@ -334,7 +340,7 @@ extension ConsensusCore {
         delayCatchUpRetry(.milliseconds(150))
         lastChunk = now
         chunks[Int(chunk.index)] = chunk.bytes
-        catchUp?.phase = .chunks(manifest, chunks)
+        catchUp.set(\.phase, to: .chunks(manifest, chunks))
         guard let next = chunks.firstIndex(where: { $0 == nil }) else {
             return restore(manifest, chunks.flatMap { $0 ?? [] })
         }
@@ -357,7 +363,7 @@ extension ConsensusCore {
             // What was offered is not what came: ask again.
             statistics.malformed += 1
             catchUp?.resendAt = now + .milliseconds(200)
-            catchUp?.phase = .asking
+            catchUp.set(\.phase, to: .asking)
             return
         }
         statistics.snapshotsTaken += 1
@@ -376,7 +382,7 @@ extension ConsensusCore {
             view = nil
             if let next = restored.view { learn(next) }
             output.events.append(.stateReplaced(restored.applied))
-            catchUp?.staged = .init(replica: nil, log: log)
+            catchUp.set(\.staged, to: .init(replica: nil, log: log))
         } else if let running = catchUp, running.target?.epoch == restored.applied.epoch,
             let next = restored.view, next.epoch == restored.applied.epoch
         {
@@ -397,9 +403,9 @@ extension ConsensusCore {
             output.events.append(.viewUsable(next))
             return sendInstalled(to: running.source)
         } else {
-            catchUp?.staged = .init(replica: restored, log: log)
+            catchUp.set(\.staged, to: .init(replica: restored, log: log))
         }
-        catchUp?.phase = .entries
+        catchUp.set(\.phase, to: .entries)
         fetchMore()
     }
 
@@ -429,8 +435,8 @@ extension ConsensusCore {
         }
         guard staged.log.headHash == target.install.previousHash else {
             // Another branch than the view's: from the beginning.
-            catchUp?.staged = nil
-            catchUp?.phase = .asking
+            catchUp.set(\.staged, to: nil)
+            catchUp.set(\.phase, to: .asking)
             return
         }
         var fork = staged.log.base.index

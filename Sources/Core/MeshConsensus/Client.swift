@@ -371,13 +371,13 @@ extension ConsensusCore {
 
     private mutating func takePace(_ command: Command) {
         guard let key = paceKey(of: command), var paced = leading?.paced else { return }
-        leading?.paced = [:]
+        leading.set(\.paced, to: [:])
         if paced.count >= 4 * Limits.members {
             // order: each is judged by itself
             paced = paced.filter { $0.value > now }
         }
         paced[key] = key.pace.taking(paced[key] ?? now, at: now)
-        leading?.paced = paced
+        leading.set(\.paced, to: paced)
     }
 
     /// How many commands wait to be confirmed, or will when what is in the log is applied.
@@ -440,7 +440,7 @@ extension ConsensusCore {
                     reply(waiter.key.sequence, .expired, nil, to: waiter.process)
                 }
             }
-            leading?.waiters = left
+            leading.set(\.waiters, to: left)
         }
         completeOwnAll()
         completeReads()
@@ -602,7 +602,7 @@ extension ConsensusCore {
                 confirmRead(read.nonce, read.position)
             }
         }
-        leading?.reads = left
+        leading.set(\.reads, to: left)
         checkReads()
     }
 

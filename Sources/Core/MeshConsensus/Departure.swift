@@ -102,7 +102,7 @@ extension ConsensusCore {
         if now - leader.startedAt > .milliseconds(200) + largestSlack
             || leader.outside.allSatisfy({ leader.outsideInstalled.contains($0.tag) })
         {
-            leading?.outside = []
+            leading.set(\.outside, to: [])
         }
     }
 

@@ -147,7 +147,7 @@ extension ConsensusCore {
                     echoed: talk.theirNonce
                 )
             else { return }
-            self.talk?.branch = branch
+            self.talk.set(\.branch, to: branch)
             self.talk?.progressAt = now
         }
         guard let branch = self.talk?.branch else { return }
@@ -203,7 +203,7 @@ extension ConsensusCore {
                 openTalk(process)
             }
             talk?.theirNonce = offer.nonce
-            talk?.theirs = offer.summary
+            talk.set(\.theirs, to: offer.summary)
             talk?.resendAt = now
             talk?.progressAt = now
         }
