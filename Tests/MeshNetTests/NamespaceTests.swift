@@ -246,9 +246,11 @@ private final class LinkNews {
 
     deinit { close(descriptor) }
 
-    /// Waits for something new and takes it; `false` if nothing comes for 2 s.
+    /// Waits for something new and takes it; `false` if nothing comes for 30 s.
+    ///
+    /// Duplicate address detection alone takes up to 2 s.
     func wait() -> Bool {
-        guard waitReadable(descriptor) else { return false }
+        guard waitReadable(descriptor, milliseconds: 30_000) else { return false }
         var bytes = [UInt8](repeating: 0, count: 1 << 16)
         while recv(descriptor, &bytes, bytes.count, Int32(MSG_DONTWAIT)) > 0 {}
         return true
