@@ -68,7 +68,7 @@ struct Cluster {
     var largeCount = 0
 
     private var schedule: Schedule<Step> = Schedule(start: .zero + .seconds(1))
-    private var viewsSeen: [Epoch: View] = [:]
+    private(set) var viewsSeen: [Epoch: View] = [:]
     private var hashAt: [Position: Digest] = [:]
     private var stateAt: [Digest: UInt64] = [:]
     let configuration: ConsensusConfiguration

@@ -243,14 +243,18 @@ func percentile(_ values: [Double], _ p: Double) -> Double {
         #expect(cluster.failures == [])
     }
 
-    @Test("a pause evicts nobody by the paused one's word")
-    func pause() throws {
-        var cluster = try formed(seed: 24, 3)
+    @Test("a pause evicts nobody by the paused one's word", arguments: 24..<34 as Range<UInt64>)
+    func pause(seed: UInt64) throws {
+        var cluster = try formed(seed: seed, 3)
         cluster.run(for: .milliseconds(200))
+        let before = Set(cluster.viewsSeen.keys)
         cluster.pause(0, for: .milliseconds(230))
         cluster.run(for: .seconds(1))
-        #expect(cluster.isOneView([0, 1, 2]), "\(cluster.describe(cluster.live))")
-        #expect(cluster.nodes[0].consensus.statistics.pauses >= 0)
+        // Depending on the time of its last heartbeat, the others may evict the paused node.
+        if let first = cluster.viewsSeen.keys.filter({ !before.contains($0) }).min() {
+            #expect(cluster.viewsSeen[first]?.members.count == 2)
+        }
+        #expect(cluster.run(within: .seconds(1)) { $0.isOneView([0, 1, 2]) } != nil)
         #expect(cluster.failures == [])
     }
 }
