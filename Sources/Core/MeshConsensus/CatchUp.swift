@@ -399,6 +399,9 @@ extension ConsensusCore {
             commit = restored.applied.index
             checkpoints.removeAll()
             output.events.append(.stateReplaced(restored.applied))
+            if let merge = running.target?.install.merge, case .merge(let record) = merge.body {
+                output.events.append(.merged(record.report(at: merge.position)))
+            }
             adopt(next)
             output.events.append(.viewUsable(next))
             return sendInstalled(to: running.source)
