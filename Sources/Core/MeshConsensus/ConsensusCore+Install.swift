@@ -214,7 +214,17 @@ extension ConsensusCore {
             }
             return
         }
-        if view?.epoch == epoch { return sendInstalled(to: process) }
+        if view?.epoch == epoch {
+            // A learner may have received the view's entry before this message.
+            if catchUp?.source == process, catchUp?.target == nil, next.contains(me) {
+                if let merge = install.merge, log.accepts(merge) {
+                    log.append(merge, digest: digest)
+                }
+                adopt(next)
+                if isViewCommitted { output.events.append(.viewUsable(next)) }
+            }
+            return sendInstalled(to: process)
+        }
         // Who follows the line past this view as a learner has left it behind.
         if policy.isMajority, let view, view.epoch > epoch { return }
         promisedAt = now
