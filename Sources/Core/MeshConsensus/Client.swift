@@ -147,7 +147,15 @@ extension ConsensusCore {
 
     /// How long the leader may take to answer before it is asked again.
     private func clientPatience(_ leader: ProcessID) -> Duration {
-        max(.milliseconds(20), (links[leader.tag]?.timer.timeout ?? .zero) * 2)
+        min(
+            max(.milliseconds(20), (links[leader.tag]?.timer.timeout ?? .zero) * 2),
+            longestRetry(leader)
+        )
+    }
+
+    /// Bounds retries, because a pause inflates the timeout and a follower seldom measures it anew.
+    private func longestRetry(_ leader: ProcessID) -> Duration {
+        .milliseconds(240) + slack(leader.tag) * 4
     }
 
     /// Sends what is due again, oldest first, at most 64 commands at once.
@@ -190,7 +198,7 @@ extension ConsensusCore {
             client.pending[index].sentAt = now
             client.pending[index].interval = min(
                 max(patience, pending.interval * 2),
-                .milliseconds(240) + slack(leader.tag) * 4
+                longestRetry(leader)
             )
             let command = pending.command
             send(.propose(floor: min(floor, command.sequence), command), to: leader)
@@ -325,7 +333,7 @@ extension ConsensusCore {
         guard keepsPace(command), leader.budget.allows(command.origin.nodeID, now: now) else {
             return .busy
         }
-        guard verify(command) else {
+        guard process == nil && !configuration.verifiesOwnCommands || verify(command) else {
             statistics.badSignatures += 1
             return .badSignature
         }

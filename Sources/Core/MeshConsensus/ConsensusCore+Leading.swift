@@ -35,6 +35,8 @@ struct Leading: Sendable {
     var nextFullHeartbeat: Instant
     /// When a large view may next be sent a heartbeat only to announce a commit.
     var nextAnnouncement: Instant = .zero
+    /// When a commit that no append has carried is announced.
+    var commitHeldUntil: Instant?
     var installResend: Instant
     var installInterval: Duration = .milliseconds(12)
     var startedAt: Instant

@@ -34,6 +34,8 @@ extension ConsensusCore {
 
     /// Sends what members lack, as much as the window allows; called once a poll.
     mutating func replicate() {
+        let heldUntil: Instant? = leading?.commitHeldUntil
+        leading?.commitHeldUntil = nil
         guard isActive, !isReplicated, let view else { return }
         var hasNews = false
         for index in 0..<(leading?.progress.count ?? 0) {
@@ -84,7 +86,14 @@ extension ConsensusCore {
             self.leading?.progress.update(progress.process.tag) { $0 = final }
         }
         // News of a commit does not wait for the next heartbeat.
-        if hasNews { announceCommit() }
+        guard hasNews else { return }
+        // No follower waits for the leader's own write, so its commit can travel with the next one.
+        let due: Instant = heldUntil ?? now + .milliseconds(1)
+        if now < due, writer?.isFast == true, log[commit]?.command?.origin == Origin(me) {
+            leading?.commitHeldUntil = due
+        } else {
+            announceCommit()
+        }
     }
 
     /// Sends the new commit index; in a large view, the commits of a burst share a heartbeat.
@@ -145,6 +154,7 @@ extension ConsensusCore {
             statistics.malformed += 1
             return
         }
+        let previousHead: UInt64 = log.head
         for entry in append.entries where entry.position.index > log.head {
             guard log.accepts(entry), entry.position.epoch == view.epoch else {
                 statistics.malformed += 1
@@ -156,8 +166,14 @@ extension ConsensusCore {
             }
             log.append(entry, digest: digest)
         }
-        isAcknowledgmentDue = true
-        advanceCommit(to: min(append.commit, log.head))
+        let committed: UInt64 = min(append.commit, log.head)
+        if log.head > previousHead, writer?.isFast == true {
+            // The write starts first, and its acknowledgment is soon enough.
+            if committed > commit { writer?.deferredCommit = (view.epoch, committed) }
+        } else {
+            isAcknowledgmentDue = true
+            advanceCommit(to: committed)
+        }
     }
 
     mutating func flushAcknowledgment() {

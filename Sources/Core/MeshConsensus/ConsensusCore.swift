@@ -428,6 +428,11 @@ extension ConsensusCore {
         lastAdvance = now
         hasNews = false
         guard role != .left, !isHalted else { return }
+        if let (epoch, index) = writer?.deferredCommit {
+            writer?.deferredCommit = nil
+            if isActive, view?.epoch == epoch { advanceCommit(to: min(index, log.head)) }
+            guard role != .left else { return }
+        }
         tickLocal()
         tickJoin()
         tickLeading()
@@ -468,12 +473,14 @@ extension ConsensusCore {
     private var deadline: Instant? {
         guard role != .left else { return nil }
         if isHalted { return writer?.deadline }
+        if writer?.deferredCommit != nil { return now }
         if isBusy { return lastAdvance + .milliseconds(5) }
         // What comes from others is taken up in the same rhythm.
         var next = max(nextWorkDue, lastAdvance + .milliseconds(5))
         if genesis != nil {
             if let heartbeat = leading?.nextHeartbeat {
                 next = min(next, heartbeat, nextBeaconDue, nextReplicationDue)
+                next = min(next, leading?.commitHeldUntil ?? next)
             } else if view != nil, role == .member || role == .suspended, recovery == nil {
                 next = min(next, nextRandomProbe)
             }

@@ -147,6 +147,7 @@ extension Engine {
         var consensusConfiguration = ConsensusConfiguration(room: room)
         consensusConfiguration.policy = record.policy
         consensusConfiguration.paces = CommandType.paces
+        consensusConfiguration.verifiesOwnCommands = false
         configuration.consensus(&consensusConfiguration)
         return Consensus(
             configuration: consensusConfiguration,

@@ -19,6 +19,10 @@ struct LogWriter: Sendable {
 
     /// When to try again; `nil` unless the last write failed.
     private(set) var retryAt: Instant?
+    /// Whether the last write took less time than a leader waits before it resends entries.
+    private(set) var isFast: Bool = false
+    /// A commit that a follower applies while its disk is busy with the entries that came with it.
+    var deferredCommit: (epoch: Epoch, index: UInt64)?
     private var synced: Mark = Mark()
     private var inFlight: (id: UInt64, mark: Mark, start: Instant)?
     /// The index of the stored snapshot, and the chain's hashes from there on; empty if unknown.
@@ -110,7 +114,7 @@ struct LogWriter: Sendable {
     /// Returns `false` if the write is not the one in flight.
     mutating func finish(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
         guard let (expected, mark, start) = inFlight, expected == id else { return false }
-        inFlight = nil
+        (inFlight, isFast) = (nil, now - start < .milliseconds(2))
         if now - start >= slowest.time || now >= slowest.expiry {
             slowest = (now - start, now + .seconds(5) + (now - start) * 20)
         }
