@@ -21,6 +21,9 @@ struct RegressionSeedTests {
             ("the other side of a merge leaves", .engine, 31_804_164),
             ("a recipient leaves the room on its own side of a partition", .engine, 31_805_939),
             ("a snapshot replaces the log during a flush", .engine, 31_807_093),
+            ("a sender exceeds the rate of its relay tenfold", .engine, 58_496_171),
+            ("a pause delays the retry of a read", .engine, 58_498_878),
+            ("a learner receives its view before the install", .engine, 58_499_237),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -146,6 +146,6 @@ extension Connection {
 
     /// Bytes a second that may leave.
     var pacingRate: Double {
-        mutating get { congestion.rate(smoothed: roundTrip.smoothed) }
+        mutating get { min(congestion.rate(smoothed: roundTrip.smoothed), rateLimit) }
     }
 }

@@ -78,6 +78,8 @@ package struct Connection: Sendable {
     /// Whether the background waited for a window during the round.
     var isBackgroundFull = false
     var pacer: Pacer
+    /// The bytes per second beyond which the path is known to drop packets.
+    var rateLimit: Double = .infinity
     var redundancy = Redundancy()
     var pacingDeadline: Instant?
     var inFlightBytes = 0

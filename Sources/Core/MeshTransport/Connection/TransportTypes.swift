@@ -161,7 +161,7 @@ package enum ConnectionEvent: Hashable, Sendable {
     /// The first packet after a silence came.
     case heard
     /// A frame that concerns the endpoint: AUTH, GRANT, PATH_CHALLENGE, PATH_RESPONSE, RELAY.
-    case endpointFrame(Frame)
+    indirect case endpointFrame(Frame)
     /// The peer ended the connection.
     case closedByPeer(CloseReason, text: String)
 }

@@ -9,10 +9,12 @@ extension Endpoint {
         let entries = batch.entries.count
         let bytes = batch.storage.count
         flushOutbox(into: &batch, now: now)
-        boundMemory()
+        if now >= nextMemoryCheck { boundMemory(now: now) }
         for peer in peerTable where peer.isDue(at: now) {
             skipPacketNumber(to: peer)
-            if peer.address.relayed == nil {
+            let isDirect: Bool = peer.address.relayed == nil
+            peer.connection.rateLimit = isDirect ? .infinity : Peer.relayRate
+            if isDirect {
                 build(peer, into: &batch, now: now)
             } else {
                 buildIntoOutbox(peer, now: now)
@@ -39,7 +41,8 @@ extension Endpoint {
     private static var memoryMaximum: UInt64 { 256 << 20 }
 
     /// Lets no window grow while the peers' unread bytes fill the node's memory.
-    private func boundMemory() {
+    private mutating func boundMemory(now: Instant) {
+        nextMemoryCheck = now + .milliseconds(10)
         let held = peerTable.reduce(UInt64(0)) { $0 &+ $1.connection.receiveWindow.held }
         let mayGrow = held < Self.memoryMaximum
         for peer in peerTable where peer.connection.windowsMayGrow != mayGrow {

@@ -23,8 +23,7 @@ package struct Endpoint: ~Copyable {
     var secrets: any SecretSource
     var chance: SeededGenerator
     var indices: IndexTable
-    var events: [EndpointEvent] = []
-    var eventsTaken = 0
+    var events: Queue<EndpointEvent> = Queue()
     var outbox: [(path: NetworkPath, bytes: [UInt8])] = []
     /// Where packets are opened; kept for its memory.
     var scratch: [UInt8] = []
@@ -50,6 +49,7 @@ package struct Endpoint: ~Copyable {
     // Pairs.
     /// The peers, sorted by identity.
     var peerTable: [Peer] = []
+    var nextMemoryCheck: Instant = Instant(nanoseconds: .min)
     /// Pairs that only say that the room is full.
     var refused: [PairKeys] = []
     var closing: [ClosingPair] = []
@@ -135,21 +135,13 @@ package struct Endpoint: ~Copyable {
     package var nodeID: NodeID { process.nodeID }
 
     /// Whether ``nextEvent()`` has any.
-    package var hasEvents: Bool { eventsTaken < events.count }
+    package var hasEvents: Bool { !events.isEmpty }
 
     /// The oldest event not taken yet; the events of one peer keep their order.
     ///
     /// The owner takes all of them after every call that may make some: they wait without a bound
     /// of their own, since what one datagram can cause is bounded.
-    package mutating func nextEvent() -> EndpointEvent? {
-        guard eventsTaken < events.count else {
-            if eventsTaken > 0 { events.removeAll(keepingCapacity: true) }
-            eventsTaken = 0
-            return nil
-        }
-        defer { eventsTaken += 1 }
-        return events[eventsTaken]
-    }
+    package mutating func nextEvent() -> EndpointEvent? { events.popFirst() }
 
     /// Takes the room whose members may dial us and whom we may dial; `nil` for none.
     ///

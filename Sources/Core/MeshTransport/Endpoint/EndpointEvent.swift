@@ -124,13 +124,13 @@ package enum InviteError: Error, Hashable, Sendable {
 /// What an endpoint tells the engine.
 package enum EndpointEvent: Sendable {
     /// A peer proved itself; from now on the lanes to it are open.
-    case connected(PeerConnection)
+    indirect case connected(PeerConnection)
     /// A peer is gone; what was sent to it has ended before this event.
     case disconnected(peer: NodeID, incarnation: UInt64, reason: DisconnectReason)
     /// Packets to a connected peer take another path.
-    case migrated(NodeID, NetworkPath)
+    indirect case migrated(NodeID, NetworkPath)
     /// A peer we asked by code or link let us in: ``Endpoint/setRoom(_:fallback:now:)`` takes the secret.
-    case granted(RoomSecret, by: NodeID)
+    indirect case granted(RoomSecret, by: NodeID)
     /// A guest came in by an own invite, which is burned after its last use.
     case inviteUsed(slot: UInt8, by: NodeID)
     /// An own invite burned without a guest.

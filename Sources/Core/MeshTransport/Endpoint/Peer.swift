@@ -6,6 +6,9 @@ internal import MeshWire
 /// Among many peers few have anything to do at a time: a change unsettles a peer, and until then it is
 /// looked at when it is ``due``.
 final class Peer {
+    /// The bytes per second that a relay forwards for one sender.
+    static let relayRate: Double = 2_500_000
+
     let nodeID: NodeID
     /// Which of the peer's lives the connection belongs to.
     var incarnation: UInt64
@@ -60,7 +63,7 @@ final class Peer {
         self.incarnation = incarnation
         self.connection = connection
         paths = PathManager(path, now: now)
-        relayBudget = TokenBucket(perSecond: 2_500_000, burst: 250_000, now: now)
+        relayBudget = TokenBucket(perSecond: Self.relayRate, burst: 250_000, now: now)
         self.handshakes = handshakes
         lastHeard = now
         nextAttempt = now
