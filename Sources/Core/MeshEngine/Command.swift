@@ -9,18 +9,18 @@ package enum Command: Sendable {
     /// Make a room with this node as its first member. Answered by `joined` or `joinFailed`.
     ///
     /// The room follows `policy` for ever.
-    case createRoom(RequestID, name: String, policy: PartitionPolicy = .available)
+    indirect case createRoom(RequestID, name: String, policy: PartitionPolicy = .available)
     /// Go back to a room this node was a member of. Answered by `joined` or `joinFailed`.
     ///
     /// Members that are near are found and joined; with none in reach the node starts alone, and the
     /// rooms of all who did meet as one when they find each other. In a room that follows the
     /// majority it takes no writes until enough of the others are in reach, or ``adoptPrimary``.
     /// A durable node goes on from `state`, with the vote of the process that stored it.
-    case resumeRoom(RequestID, RoomRecord, state: RecoveredState? = nil)
+    indirect case resumeRoom(RequestID, RoomRecord, state: RecoveredState? = nil)
     /// The outcome of ``Event/store(_:)``.
     case stored(UInt64, isStored: Bool)
     /// Take a key and its programs out of the room for good. Answered by `removed`.
-    case remove(RequestID, NodeID)
+    indirect case remove(RequestID, NodeID)
     /// Open an invitation for `uses` guests. Answered by `inviteOpened` or `inviteRefused`.
     case openInvite(RequestID, uses: Int = 1, lifetime: Duration? = nil, isForProgram: Bool = false)
     /// Close the invitation in `slot`, or else all.
@@ -33,23 +33,23 @@ package enum Command: Sendable {
     ///
     /// `at` are further addresses to try. If the room is one of `stored`, the answer is `invitedBack`, so
     /// that its state is not replaced.
-    case join(RequestID, JoinTarget, at: [SocketAddress] = [], stored: [RoomID] = [])
+    indirect case join(RequestID, JoinTarget, at: [SocketAddress] = [], stored: [RoomID] = [])
     /// Leave the room gracefully: hand over, say so, forget the keys. Answered by `left`.
     case leaveRoom(RequestID)
     /// A person says that the component in reach is the room's primary one from now on.
     case adoptPrimary
     /// Change the room's replicated state. Answered by `completed`.
-    case submit(RequestID, RoomCommand, session: SessionID, level: WriteLevel)
+    indirect case submit(RequestID, RoomCommand, session: SessionID, level: WriteLevel)
     /// Show this to the others, in this room and those to come. Answered by `completed`.
     ///
     /// The engine signs it, and adds the person that it was told at its start.
-    case setProfile(RequestID, MemberProfile)
+    indirect case setProfile(RequestID, MemberProfile)
     /// Wait until the local state is as fresh as `level` says. Answered by `readReady`.
     case read(RequestID, ReadLevel)
     case messaging(MessagingCommand)
-    case attachment(AttachmentCommand)
+    indirect case attachment(AttachmentCommand)
     /// Sends raw bytes on the attachment channel, so that a simulation can load a link.
-    case backgroundLoad([UInt8], to: NodeID)
+    indirect case backgroundLoad([UInt8], to: NodeID)
     /// The host's addresses changed; `own` are for peers, and `lost` are the IP addresses that are gone.
     case networkChanged(own: [SocketAddress], lost: [SocketAddress])
 }

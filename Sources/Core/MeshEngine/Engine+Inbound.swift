@@ -16,7 +16,10 @@ extension Engine {
         now: Instant
     ) {
         guard let type = datagram.first else { return }
-        if type != MessageType.data.rawValue { checkVersion(of: datagram, from: source, now: now) }
+        if type != MessageType.data.rawValue {
+            needsMaintenance = true
+            checkVersion(of: datagram, from: source, now: now)
+        }
         guard type & 0xf0 == 0x20 else {
             endpoint.receive(datagram, from: source, to: local, now: now)
             return
@@ -57,6 +60,7 @@ extension Engine {
     /// Takes what the endpoint has to tell.
     mutating func receiveEndpointEvents(now: Instant) {
         while let event = endpoint.nextEvent() {
+            needsMaintenance = needsMaintenance || !event.isTraffic
             switch event {
             case .connected(let connection):
                 connected(connection, now: now)

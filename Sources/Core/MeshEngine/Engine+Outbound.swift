@@ -11,6 +11,7 @@ import MeshWire
 extension Engine {
     /// Does what a command asks, or says why not.
     mutating func perform(_ command: Command, now: Instant) {
+        needsMaintenance = needsMaintenance || !command.isTraffic
         switch command {
         case .createRoom(let request, let name, let policy):
             createRoom(name, policy, request: request, now: now)

@@ -66,6 +66,11 @@ package struct Engine: ~Copyable {
     var links: [Link] = []
     var events: [Event] = []
     private var consensusOutput = ConsensusOutput()
+    /// Whether anything but traffic has happened since the last maintenance.
+    ///
+    /// Membership, discovery, dialing and playback are polled only then, or at their deadline.
+    var needsMaintenance: Bool = true
+    private var maintenanceDeadline: Instant?
 
     /// An engine in no room.
     package init(
@@ -112,6 +117,8 @@ package struct Engine: ~Copyable {
             receive(bytes, from: source, to: local, now: now)
         case .timer:
             break  // `poll` runs every timer that is due
+        case .command(.messaging(let command)):
+            messaging.handle(command, endpoint: &endpoint, now: now)
         case .command(let command):
             if !deferred.hold(command, behind: messaging, now: now) { perform(command, now: now) }
         }
@@ -127,18 +134,35 @@ package struct Engine: ~Copyable {
 
     /// Step 4: runs what is due, drains every machine and answers with the next deadline.
     package mutating func poll(now: Instant, into outlets: inout Outlets) -> Instant? {
-        advance(to: now)
+        endpoint.advance(to: now)
+        if inspectConsensus({ $0.isDue(at: now) }) == true {
+            tellHeard()
+            consensus?.advance(to: now)
+        }
+        let isDue: Bool =
+            exchange(&needsMaintenance, with: false) || maintenanceDeadline ?? .distantFuture <= now
+        if isDue { maintain(now: now) }
         var deadline = settle(now: now)
         deadline = earliest(deadline, endpoint.poll(now: now, into: &outlets.batch))
         // Building packets can end sends; what follows from that is drained at once.
         if endpoint.hasEvents { deadline = earliest(deadline, settle(now: now)) }
-        discovery.poll(now: now, announcing: announcement, into: &outlets.batch)
-        mismatches.poll(now: now, into: &outlets.batch)
+        if isDue || needsMaintenance {
+            maintenanceDeadline = finishMaintenance(now: now, into: &outlets.batch)
+        }
         events.drain(into: &outlets.events)
-        deadline = earliest(deadline, mismatches.deadline)
-        deadline = earliest(deadline, discovery.deadline(announcing: announcement))
-        deadline = earliest(deadline, messaging.deadline)
-        deadline = earliest(deadline, earliest(attachments.deadline, deferred.deadline))
+        deadline = earliest(deadline, earliest(maintenanceDeadline, messaging.deadline))
+        return earliest(deadline, earliest(attachments.deadline, deferred.deadline))
+    }
+
+    /// Sends what discovery has ready, and returns when maintenance is due again.
+    private mutating func finishMaintenance(
+        now: Instant,
+        into batch: inout DatagramBatch
+    ) -> Instant? {
+        let announcement: Announcement = announcement
+        discovery.poll(now: now, announcing: announcement, into: &batch)
+        mismatches.poll(now: now, into: &batch)
+        var deadline = earliest(mismatches.deadline, discovery.deadline(announcing: announcement))
         // Outside a room nobody is dialed, so nothing is due.
         if let due = contacts.deadline, membership.record != nil {
             deadline = earliest(deadline, due)
@@ -148,12 +172,9 @@ package struct Engine: ~Copyable {
         return earliest(deadline, earliest(playback.deadline, directory.deadline))
     }
 
-    private mutating func advance(to now: Instant) {
-        endpoint.advance(to: now)
-        if inspectConsensus({ $0.isDue(at: now) }) == true {
-            tellHeard()
-            consensus?.advance(to: now)
-        }
+    private mutating func maintain(now: Instant) {
+        // While the node enters or leaves a room, each turn may bring it further.
+        needsMaintenance = dismissal != nil || !membership.isMember
         advanceMembership(to: now)
         advanceDismissal(now: now)
         advanceUpkeep(to: now)
@@ -227,7 +248,9 @@ package struct Engine: ~Copyable {
         for message in output.messages { submit(message, now: now) }
         for write in output.writes { store(write) }
         for event in output.events { receive(event, now: now) }
-        if !output.events.isEmpty { observeRoom(now: now) }
+        guard !output.events.isEmpty else { return }
+        needsMaintenance = true
+        observeRoom(now: now)
     }
 
     /// The room's replicated state as the application was told of it; `nil` outside every room.

@@ -6,61 +6,63 @@ package import MeshTransport
 package import MeshWire
 
 /// What an engine tells the application.
+///
+/// Large payloads are boxed, so that the event of each message is cheap to copy.
 package enum Event: Sendable {
     /// The node's relation to its room changed.
-    case roomPhase(RoomPhase)
+    indirect case roomPhase(RoomPhase)
     /// What to store to come back later; secret.
-    case roomRecord(RoomRecord)
+    indirect case roomRecord(RoomRecord)
     /// Write this after the last ``roomRecord(_:)``, and report the outcome with `stored`.
-    case store(StorageWrite)
+    indirect case store(StorageWrite)
     /// Something that belongs in the security log.
-    case audit(AuditEvent)
+    indirect case audit(AuditEvent)
     /// A view was installed, became usable, or its leader changed.
-    case view(ViewSummary)
+    indirect case view(ViewSummary)
     /// The room's replicated state changed.
-    case room(RoomEvent)
+    indirect case room(RoomEvent)
 
     /// The clock that the room shares goes like this beside the node's own, or is not known any more.
-    case clock(ClockMap?)
+    indirect case clock(ClockMap?)
 
     /// An invitation is open.
-    case inviteOpened(RequestID, OpenInvite)
+    indirect case inviteOpened(RequestID, OpenInvite)
     /// No invitation was opened.
     case inviteRefused(RequestID, InviteError)
     /// A guest came in with an invitation.
-    case inviteUsed(by: NodeID, slot: UInt8)
+    indirect case inviteUsed(by: NodeID, slot: UInt8)
     /// An invitation was closed by wrong guesses or by time.
     case inviteBurned(slot: UInt8, BurnReason)
 
     /// The room is joined and usable.
     case joined(RequestID)
     /// The room was not joined.
-    case joinFailed(RequestID, AdmissionFailure)
+    indirect case joinFailed(RequestID, AdmissionFailure)
     /// The invitation is for a stored room, which must be resumed with what the inviter sent.
-    case invitedBack(RequestID, RoomRecord)
+    indirect case invitedBack(RequestID, RoomRecord)
     /// The room was left and its keys are forgotten.
     case left(RequestID)
     /// A member was removed, or could not be.
-    case removed(RequestID, isDone: Bool)
+    indirect case removed(RequestID, isDone: Bool)
 
     /// A command took effect, or why not.
-    case completed(RequestID, Result<Committed, SubmitFailure>)
+    indirect case completed(RequestID, Result<Committed, SubmitFailure>)
     /// The local state is fresh enough to be read, or why not.
-    case readReady(RequestID, Result<Position, SubmitFailure>)
+    indirect case readReady(RequestID, Result<Position, SubmitFailure>)
 
     case messaging(MessagingEvent)
-    case attachment(AttachmentEvent)
+    indirect case attachment(AttachmentEvent)
     /// A pair with a node changed.
-    case peer(NodeID, PeerChange)
+    indirect case peer(NodeID, PeerChange)
     /// The first packet of another protocol version arrived; emitted once per version.
-    case versionMismatch(VersionMismatch)
+    indirect case versionMismatch(VersionMismatch)
     /// This component lost a merge: these committed writes are not in the room's state any more.
     case branchDiscarded([DiscardedWrite])
     /// As leader the node signed two different histories; it is followed no more.
-    case evidence(against: NodeID)
+    indirect case evidence(against: NodeID)
     /// Two branches of the room met and are one again; what could not be joined is in
     /// ``RoomState/conflicts``.
-    case merged(MergeReport)
+    indirect case merged(MergeReport)
 }
 
 /// What a node's operator should be able to look up.

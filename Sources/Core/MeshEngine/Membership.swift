@@ -18,6 +18,8 @@ enum Membership: Sendable {
     /// Waits for the others to know that it leaves.
     case leaving(RequestID, RoomRecord)
 
+    var isMember: Bool { if case .member = self { true } else { false } }
+
     /// The room's keys and name, where there are any.
     var record: RoomRecord? {
         switch self {

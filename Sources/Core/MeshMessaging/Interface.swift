@@ -8,17 +8,17 @@ package enum MessagingCommand: Sendable {
     /// Withdraws a send, a state request or a proposal; only a send is still answered.
     case cancel(RequestID)
     /// Returns credit for the messages that readers have consumed.
-    case report(ReadReport)
+    indirect case report(ReadReport)
     /// Publishes a named value. Answered like `send`.
-    case setLatest(RequestID, SessionID, name: String, value: [UInt8])
+    indirect case setLatest(RequestID, SessionID, name: String, value: [UInt8])
     /// Answered by `state`, or by the engine's `completed` if the log rejects the request.
     case requestState(RequestID, SessionID)
     /// Answers `snapshotWanted`.
-    case provideState(SessionID, Position, StateContent)
+    indirect case provideState(SessionID, Position, StateContent)
     /// Answered by `moveAnswered`. Request numbers must increase.
     case propose(RequestID, SessionID, [UInt8])
     /// Commits an `append` or `refuseMove` for the pending move. Not answered.
-    case decide(RequestID, SessionID, MoveID, RoomCommand)
+    indirect case decide(RequestID, SessionID, MoveID, RoomCommand)
 }
 
 /// A notification for the application.
@@ -28,25 +28,25 @@ package enum MessagingEvent: Sendable {
     /// The send is within the send buffer of every responsive recipient.
     case accepted(RequestID)
     /// The send failed for one recipient.
-    case failed(RequestID, SendReport.Failure)
+    indirect case failed(RequestID, SendReport.Failure)
     /// Some recipients have the message, and only unresponsive ones remain.
     case continued(RequestID)
     case finished(RequestID, SendReport)
     /// A stream has waited for credit for a second.
-    case blocked(StreamHeader)
+    indirect case blocked(StreamHeader)
     /// A participant published a value, or left if `value` is `nil`.
-    case latest(SessionID, Participant, name: String, value: [UInt8]?)
-    case notice(SessionID, Participant, [UInt8])
+    indirect case latest(SessionID, Participant, name: String, value: [UInt8]?)
+    indirect case notice(SessionID, Participant, [UInt8])
     /// A snapshot is waiting for readers; call ``ReadQueue/reportUntilDrained()``.
     case drainWanted(SessionID)
     /// Delivery is paused until `provideState`, for at most a second.
-    case snapshotWanted(SessionID, Position)
+    indirect case snapshotWanted(SessionID, Position)
     /// A snapshot arrived; call ``ReadQueue/remove(coveredBy:)``.
-    case covered(SessionID, StateCut)
-    case state(RequestID, Result<StateAnswer, ProtocolFailure>)
+    indirect case covered(SessionID, StateCut)
+    indirect case state(RequestID, Result<StateAnswer, ProtocolFailure>)
     /// ``Messaging/pendingMove(in:)`` has a move to decide.
     case moveReady(SessionID)
-    case moveAnswered(RequestID, Result<LogRecord, ProtocolFailure>)
+    indirect case moveAnswered(RequestID, Result<LogRecord, ProtocolFailure>)
 }
 
 /// Why a state request or a proposal has no result.
