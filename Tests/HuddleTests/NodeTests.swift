@@ -41,7 +41,7 @@ struct Stage {
 extension Node {
     /// The addresses in the room file, once what is being written is.
     fileprivate func storedAddresses() async throws -> [SocketAddress]? {
-        await storage.saving?.value
+        await storage.flush()
         return try storage.load()?.addresses
     }
 

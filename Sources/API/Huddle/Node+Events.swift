@@ -2,6 +2,7 @@ import MeshMessaging
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshNet
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -34,8 +35,8 @@ extension Node {
             storage.save(record, name: currentRoomName)
         case .store(let write):
             storage.write(write) { [weak self, loop] isStored in
-                Task(executorPreference: loop) {
-                    await self?.handle(.stored(write.id, isStored: isStored))
+                loop.execute { [weak self] in
+                    self?.assumeIsolated { $0.handle(.stored(write.id, isStored: isStored)) }
                 }
             }
         case .audit(let event): audits.send(event)

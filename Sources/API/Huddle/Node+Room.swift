@@ -190,7 +190,7 @@ extension Node {
         storage.record = nil
         guard let room else { return nil }
         if isSoleCopy { storage.forgetSecrets(of: room, name: name) } else { storage.delete(room) }
-        await storage.saving?.value
+        await storage.flush()
         guard let failure = storage.failure else {
             return isSoleCopy ? storage.databasePath(of: room) : nil
         }
@@ -210,9 +210,9 @@ extension Node {
 
     /// Waits until the room is stored, and tries again if that failed.
     package func finishSaving() async {
-        await storage.saving?.value
+        await storage.flush()
         storage.retry()
-        await storage.saving?.value
+        await storage.flush()
     }
 
     /// Whether nobody else was ever in this room, as far as this node knows.
@@ -225,7 +225,7 @@ extension Node {
 
     /// The name of the room that the next start can resume, if a readable one is stored.
     package func roomToResume() async -> String? {
-        await storage.saving?.value
+        await storage.flush()
         return (try? storage.load())?.name
     }
 }

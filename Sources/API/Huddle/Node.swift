@@ -243,7 +243,7 @@ public actor Node {
         await finishSaving()
         stopDriving()
         storage.closeDatabase()
-        await storage.saving?.value
+        await storage.flush()
         // Another node may run with this identity now, in this process or another.
         lock = nil
     }

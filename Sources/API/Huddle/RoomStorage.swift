@@ -24,36 +24,30 @@ final class RoomStorage {
     private var saved: MeshStore.RoomRecord?
     /// Why the record or the state could not be written last time.
     var failure: String? { outcome.record.withLock { $0 } ?? outcome.state.withLock { $0 } }
-    /// The last operation, which waits for those before it.
-    private(set) var saving: Task<Void, Never>?
     /// The path of a damaged database that was set aside.
     private(set) var damagedPath: String?
 
     /// `nil` for a node without files.
     private let store: RoomStore?
     private let database: (any StateDatabase)?
-    /// Keeps the database's syncs off the threads that tasks share.
+    /// Keeps the syncs off the node's thread and those that tasks share.
     private let thread: EventLoop?
     private let outcome: Outcome = Outcome()
+    private var lastPath: (room: RoomID, path: String)?
 
     init(_ store: RoomStore?, database: (any StateDatabase)?) {
         self.store = store
         self.database = store == nil ? nil : database
-        thread = self.database == nil ? nil : try? EventLoop()
-    }
-
-    deinit {
-        Task { [saving, thread] in
-            await saving?.value
-            thread?.stop()
-        }
+        thread = store == nil ? nil : try? EventLoop(name: "huddle-disk")
     }
 
     private func enqueue(_ operation: @escaping @Sendable () -> Void) {
-        saving = Task.detached(executorPreference: thread) { [previous = saving] in
-            await previous?.value
-            operation()
-        }
+        if let thread { thread.execute(operation) } else { operation() }
+    }
+
+    /// Waits for the operations so far.
+    func flush() async {
+        await withCheckedContinuation { continuation in enqueue { continuation.resume() } }
     }
 
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
@@ -100,7 +94,7 @@ final class RoomStorage {
 
     /// Calls `completion` with whether the write and the record that it depends on are on disk.
     func write(_ write: StorageWrite, completion: @escaping @Sendable (Bool) -> Void) {
-        guard let database, let room = record?.secret.room, let path = store?.databasePath(room)
+        guard let database, let room = record?.secret.room, let path = databasePath(of: room)
         else { return completion(false) }
         retry()
         enqueue { [outcome] in
@@ -120,7 +114,10 @@ final class RoomStorage {
 
     func closeDatabase() { if let database { enqueue { database.close() } } }
 
-    func databasePath(of room: RoomID) -> String? { store?.databasePath(room) }
+    func databasePath(of room: RoomID) -> String? {
+        if lastPath?.room != room { lastPath = store.map { (room, $0.databasePath(room)) } }
+        return lastPath?.path
+    }
 
     /// Overwrites a room's record, and keeps its state for a later invitation.
     func forgetSecrets(of room: RoomID, name: String) {

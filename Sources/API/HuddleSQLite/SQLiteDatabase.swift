@@ -89,7 +89,11 @@ final class SQLiteDatabase: StateDatabase {
         let text: [UInt8] = try database.run("PRAGMA user_version").first ?? []
         let version: Int = Int(String(decoding: text, as: UTF8.self)) ?? 0
         guard version <= format else { throw .newerFormat(path: path, version: version) }
-        for pragma in ["journal_mode = WAL", "synchronous = FULL", "journal_size_limit = 4194304"] {
+        // A write changes a few hundred bytes in each of two pages.
+        for pragma in [
+            "page_size = 1024", "journal_mode = WAL", "synchronous = FULL",
+            "journal_size_limit = 4194304",
+        ] {
             try database.run("PRAGMA \(pragma)")
         }
         guard version < format else { return database }

@@ -2,7 +2,7 @@
 
 extension EventLoop: TaskExecutor {
     package func enqueue(_ job: consuming ExecutorJob) {
-        core.enqueue(LoopJob(job: UnownedJob(job), isOfActor: false))
+        core.enqueue(.task(UnownedJob(job)))
     }
 
     package func asUnownedTaskExecutor() -> UnownedTaskExecutor {
@@ -26,7 +26,7 @@ final class ActorExecutor: SerialExecutor {
     init(_ core: any LoopBackend) { self.core = core }
 
     func enqueue(_ job: consuming ExecutorJob) {
-        core.enqueue(LoopJob(job: UnownedJob(job), isOfActor: true))
+        core.enqueue(.actor(UnownedJob(job)))
     }
 
     func asUnownedSerialExecutor() -> UnownedSerialExecutor {
@@ -41,10 +41,11 @@ final class ActorExecutor: SerialExecutor {
     }
 }
 
-/// A job of the loop: a piece of an actor's work, or of a task that prefers the loop.
-package struct LoopJob: Sendable {
-    let job: UnownedJob
-    let isOfActor: Bool
+/// A job of the loop: a piece of an actor's work or of a task that prefers the loop, or a closure.
+package enum LoopJob: Sendable {
+    case actor(UnownedJob)
+    case task(UnownedJob)
+    case closure(@Sendable () -> Void)
 }
 
 /// How the thread of a loop runs a job in the name of its loop.
@@ -61,10 +62,10 @@ package struct LoopJob: Sendable {
     }
 
     package func run(_ job: LoopJob) {
-        if job.isOfActor {
-            unsafe job.job.runSynchronously(isolatedTo: serial, taskExecutor: task)
-        } else {
-            unsafe job.job.runSynchronously(on: task)
+        switch job {
+        case .actor(let job): unsafe job.runSynchronously(isolatedTo: serial, taskExecutor: task)
+        case .task(let job): unsafe job.runSynchronously(on: task)
+        case .closure(let body): body()
         }
     }
 }

@@ -80,6 +80,9 @@ package final class EventLoop: Sendable {
         core.wake()
     }
 
+    /// Runs `body` on the loop's thread, after the closures that were passed before it.
+    package func execute(_ body: @escaping @Sendable () -> Void) { core.enqueue(.closure(body)) }
+
     /// Calls `handler` in each turn in which `descriptor` is ready (level-triggered).
     ///
     /// The caller keeps the descriptor open until it has removed the registration.
