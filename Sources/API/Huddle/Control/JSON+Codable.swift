@@ -16,9 +16,12 @@ extension JSON: Codable {
         } else if (try? decoder.unkeyedContainer()) != nil {
             self = .array(try single.decode([JSON].self))
         } else {
-            let members: [Member] = try single.decode([String: JSON].self).map { Member($0, $1) }
-            self = .object(members.sorted { $0.key < $1.key })
+            self = JSON(sorting: try single.decode([String: JSON].self))
         }
+    }
+
+    init(sorting members: [String: JSON]) {
+        self = .object(members.map { Member($0, $1) }.sorted { $0.key < $1.key })
     }
 
     package func encode(to encoder: any Encoder) throws {

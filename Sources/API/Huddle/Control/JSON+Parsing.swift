@@ -15,7 +15,7 @@ extension JSON {
     package init(parsing bytes: [UInt8], uniqueKeys: Bool = false) throws(JSONError) {
         let keys: Int = try Self.countKeys(checking: bytes)
         do {
-            self = try JSONDecoder().decode(JSON.self, from: Data(bytes))
+            try self.init(decoding: Data(bytes))
         } catch {
             throw .syntax
         }
@@ -24,7 +24,15 @@ extension JSON {
 
     /// Converts a typed value; one that JSON cannot represent becomes `null`.
     package init(encoding value: some Encodable) {
-        self = (try? JSONDecoder().decode(JSON.self, from: JSONEncoder().encode(value))) ?? .null
+        self = (try? JSON(decoding: JSONEncoder().encode(value))) ?? .null
+    }
+
+    /// `Decodable` finds a value's type by failing on the others, so an object takes a shortcut.
+    private init(decoding data: Data) throws {
+        self =
+            data.first == UInt8(ascii: "{")
+            ? JSON(sorting: try JSONDecoder().decode([String: JSON].self, from: data))
+            : try JSONDecoder().decode(JSON.self, from: data)
     }
 
     private var keyCount: Int {
