@@ -1,6 +1,6 @@
 """Measures real nodes with stored state; started by Tools/bench-durable."""
 
-import http.client
+import importlib
 import json
 import os
 import random
@@ -12,7 +12,6 @@ import sys
 import tempfile
 import threading
 import time
-from base64 import b64encode
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -28,7 +27,7 @@ class Refused(Exception):
     """The node answered with an error."""
 
 
-FAILURES = (Refused, OSError, ValueError, http.client.HTTPException)
+FAILURES = (Refused, OSError, ValueError)
 
 
 class Server(Protocol):
@@ -86,7 +85,7 @@ class Node:
 
 
 class Etcd:
-    """An etcd member with default settings, used through its JSON gateway."""
+    """An etcd member with default settings, used through gRPC."""
 
     def __init__(self, folder: Path, index: int, ports: list[int]) -> None:
         urls = [f"http://127.0.0.1:{port}" for port in ports]
@@ -96,43 +95,36 @@ class Etcd:
             f"--listen-peer-urls={urls[index + 3]}",
             f"--initial-advertise-peer-urls={urls[index + 3]}",
             "--initial-cluster=" + ",".join(f"e{n}={urls[n + 3]}" for n in range(3))]
-        self.port = ports[index]
+        self.name, self.port = f"e{index}", ports[index]
         self.process: subprocess.Popen[bytes] | None = None
-        self.client: http.client.HTTPConnection | None = None
+        self.client: Any = None
 
     def start(self) -> None:
         self.process = subprocess.Popen(self.command, stderr=subprocess.DEVNULL)
+        backoff = [(f"grpc.{bound}_reconnect_backoff_ms", 100) for bound in ("initial", "max")]
+        self.client = importlib.import_module("etcd3").client("127.0.0.1", self.port, grpc_options=backoff)
 
     def kill(self) -> None:
         if self.process:
             self.process.kill()
             self.process.wait()
 
-    def ask(self, path: str, timeout: float = 5, **fields: Any) -> Any:
-        client, self.client = self.client, None
-        client = client or http.client.HTTPConnection("127.0.0.1", self.port, timeout=timeout)
-        if client.sock:
-            client.sock.settimeout(timeout)
-        client.request("POST", f"/v3/{path}", json.dumps(fields).encode())
-        reply = json.loads(client.getresponse().read())
-        self.client = client
-        if "error" in reply:
-            raise Refused(reply["error"])
-        return reply
+    def ask(self, call: Callable[[], Any], timeout: float = 5) -> Any:
+        self.client.timeout = timeout
+        try:
+            return call()
+        except Exception as error:  # The client raises its own errors and gRPC's.
+            raise Refused(error) from error
 
     def put(self, key: str, timeout: float = 5) -> None:
-        self.ask("kv/put", timeout, key=encode(key), value=encode(VALUE))
+        self.ask(lambda: self.client.put(key, VALUE), timeout)
 
     def get_local(self, key: str) -> None:
-        self.ask("kv/range", key=encode(key), serializable=True)
+        self.ask(lambda: self.client.get_response(key, serializable=True))
 
     def is_leader(self) -> bool:
-        status = self.ask("maintenance/status")
-        return bool(status.get("leader") == status["header"]["member_id"])
-
-
-def encode(text: str) -> str:
-    return b64encode(text.encode()).decode()
+        leader = self.ask(self.client.status).leader
+        return leader is not None and leader.name == self.name
 
 
 def retry(action: Callable[[], object]) -> float:

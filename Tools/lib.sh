@@ -58,6 +58,7 @@ has_package() {
     libsystemd-dev) [ -e /usr/include/systemd/sd-bus.h ] ;;
     python3-dbus) /usr/bin/python3 -c 'import dbus' 2>/dev/null ;;
     python3-gi) /usr/bin/python3 -c 'import gi' 2>/dev/null ;;
+    python3-etcd3) /usr/bin/python3 -c 'import etcd3' 2>/dev/null ;;
     iproute2) command -v ip ;;
     dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;
