@@ -149,6 +149,20 @@ def large() -> bool:
         return is_equal and max(growth) <= 64
 
 
+def many() -> bool:
+    with room(2, "available") as (sender, receiver):
+        for number in range(10_000):
+            path = sender.folder / f"tree/{number % 100}/{number}"
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(os.urandom(number % 4096))
+        start = time.monotonic()
+        label = sender.ask("files.send", 600, path=f"{sender.folder}/tree")["file"]["id"]
+        retry(lambda: receiver.ask("files.accept", file=label, folder=str(receiver.folder)))
+        retry(lambda: progress(receiver) > 1)
+        print(f"10,000 files in {time.monotonic() - start:.1f} s")
+        return subprocess.call(["diff", "-r", sender.folder / "tree", receiver.folder / "tree"]) == 0
+
+
 def kills() -> bool:
     def sent() -> int:
         return int(Path("/proc/net/dev").read_text().split("lo:")[1].split()[0])
@@ -171,5 +185,5 @@ def kills() -> bool:
 
 if __name__ == "__main__":
     shell("ip link set lo up")
-    parts: dict[str, Callable[..., bool]] = {"film": film, "large": large, "kills": kills}
+    parts: dict[str, Callable[..., bool]] = {"film": film, "large": large, "many": many, "kills": kills}
     sys.exit(0 if parts[sys.argv[1]](*sys.argv[2:]) else 1)

@@ -25,6 +25,11 @@ struct Switch {
             )
         }
         try RateLink.run(in: bridge, "ip link add lan type bridge", "ip link set lan up")
+        // A switch does not filter, and netfilter would take CPU time from the hosts.
+        try? RateLink.run(
+            in: bridge,
+            "sysctl -qw net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0"
+        )
         for (index, host) in hosts.enumerated() {
             try RateLink.run(
                 in: host,
