@@ -28,7 +28,9 @@ SWIFT void unlock(SELF) {
 // An empty struct that is passed inout has no address, but the compiler reports a write to it.
 void __wrap___tsan_external_write(void *address, void *caller, void *tag) {
     uintptr_t region = (uintptr_t)address >> 40;
-    // The executable, the heap, and stacks and mappings, as the sanitizer lays them out on x86-64.
+    // Writable: the executable's data, the heap, stacks and mappings, as laid out on x86-64.
+    extern char __executable_start, __data_start;
+    if ((char *)address >= &__executable_start && (char *)address < &__data_start) return;
     if (region == 0x55 || region == 0x56 || region == 0x72 || region == 0x7e || region == 0x7f) {
         __real___tsan_external_write(address, caller, tag);
     }

@@ -88,6 +88,7 @@ import Testing
         let session = Session()
         var late: [Int] = []
         var subscriptions: Set<AnyCancellable> = []
+        defer { subscriptions.removeAll() }
         session.$state.sink { value in
             guard value == 1 else { return }
             session.$state.sink { late.append($0) }.store(in: &subscriptions)
@@ -103,6 +104,7 @@ import Testing
         let session = Session(1)
         var calls: [Int] = []
         var subscriptions: Set<AnyCancellable> = []
+        defer { subscriptions.removeAll() }
         func observe() {
             session.$state.sink { value in
                 calls.append(value)
@@ -125,6 +127,7 @@ import Testing
         let room = Room()
         var late: [Int] = []
         var subscriptions: Set<AnyCancellable> = []
+        defer { subscriptions.removeAll() }
         room.$count.sink { value in
             guard value == 1 else { return }
             room.$count.sink { late.append($0) }.store(in: &subscriptions)

@@ -8,6 +8,7 @@ import Testing
     )
     func throttle() {
         let scheduler = VirtualScheduler()
+        defer { scheduler.advance(by: .seconds(1)) }
         let positions = PassthroughSubject<Int, Never>()
         var sent: [Int] = []
         let subscription =
@@ -31,6 +32,7 @@ import Testing
 
     @Test("throttle without latest sends the first of each interval") func throttleFirst() {
         let scheduler = VirtualScheduler()
+        defer { scheduler.advance(by: .seconds(1)) }
         let positions = PassthroughSubject<Int, Never>()
         var sent: [Int] = []
         let subscription =
