@@ -106,6 +106,8 @@ final class Screen: ObservableObject {
     @Test("properties in every order of modifiers work, with a first value from init")
     func manager() {
         let manager = Manager(first: 1, second: "x")
+        // assign(to:on:) retains its object.
+        defer { manager.cancellables.removeAll() }
         #expect(manager.second == "1")
         #expect(manager.raise() == 3)
         #expect(manager.second == "2")
