@@ -301,7 +301,7 @@ import Testing
     func dismissedBetween() async {
         let world = World()
         let controller = world.controller()
-        world.onActivate = { world.offer() }
+        world.onActivate = { [unowned world] in world.offer() }
         async let outcome = controller.start()
         await world.settle()
         controller.dismiss()

@@ -14,7 +14,7 @@ import Testing
         let invite = try host.endpoint.openInvite(now: network.now)
         var seen: Set<UInt8> = []
         var flipped = 0
-        network.tap = { packet in
+        network.tap = { [unowned network] packet in
             guard seen.insert(packet.type).inserted else { return [packet] }
             let target = packet.to == host.address ? host : guest
             for bit in 0..<packet.bytes.count * 8 {
@@ -46,7 +46,7 @@ import Testing
         let guest = network.addNode(2)
         let invite = try host.endpoint.openInvite(now: network.now)
         var seen: Set<UInt8> = []
-        network.tap = { packet in
+        network.tap = { [unowned network] packet in
             guard seen.insert(packet.type).inserted else { return [packet] }
             let target = packet.to == host.address ? host : guest
             for count in 0..<packet.bytes.count {

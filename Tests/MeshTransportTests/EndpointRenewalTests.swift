@@ -120,7 +120,7 @@ struct EndpointRenewalTests {
     @Test("S07: an old key opens nothing ten seconds after its successor came") func oldKey() {
         let (network, a, b) = Network.pair(configuration: configuration(limits(age: .seconds(20))))
         var old: Network.Packet?
-        network.tap = { packet in
+        network.tap = { [unowned network] packet in
             // Held back, so that its number is fresh.
             guard old == nil, packet.type == 0x10, packet.from == a.address,
                 network.now > Instant.zero + .seconds(1010)

@@ -303,6 +303,7 @@ final class SimulationCore: Sendable {
                 let sleepers = self.state.withLock { state in
                     state.isClosed = true
                     state.network.schedule.removeAll()
+                    state.links = state.links.map { _ in nil }
                     defer { state.sleepers = [:] }
                     return state.sleepers.sorted { $0.key < $1.key }
                 }

@@ -197,7 +197,11 @@ int linux_reap(int process, int *status) {
 
 int linux_kill(int process, int signal) { return RETRY(kill(process, signal)); }
 
+// Defined when a sanitizer has replaced glibc's allocator.
+extern size_t __sanitizer_get_current_allocated_bytes(void) __attribute__((weak));
+
 uint64_t linux_heap_bytes(void) {
+    if (__sanitizer_get_current_allocated_bytes) return __sanitizer_get_current_allocated_bytes();
     struct mallinfo2 info = mallinfo2();
     return info.uordblks + info.hblkhd;
 }

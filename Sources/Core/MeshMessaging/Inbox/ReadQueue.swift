@@ -62,6 +62,11 @@ package final class ReadQueue {
         isReliable = channel.lane == .reliable
     }
 
+    // A topic and its readers refer to each other.
+    deinit {
+        for topic in topics { for reader in topic.readers { topic.remove(reader) } }
+    }
+
     package var needsPoll: Bool {
         report.cost >= (isDraining ? 1 : FlowControl.initialWindow / 8) || report.hasReceipt
             || report.isReading || needsTimer && deadline == nil

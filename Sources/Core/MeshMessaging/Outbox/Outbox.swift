@@ -24,6 +24,11 @@ final class Outbox {
 
     init(_ context: Context) { self.context = context }
 
+    // A connected peer and its streams refer to each other.
+    deinit {
+        for peer in peers { (peer.incoming, peer.outgoing) = ([:], [:]) }
+    }
+
     var deadline: Instant? { scheduled.isEmpty ? earliest(checkDue, expiryDue) : context.now }
 
     /// Queues messages for the participants that are in the session now.

@@ -20,7 +20,7 @@ final class SimulatedParticipant {
     var request: StateRequest?
 
     private let life: Life
-    private let records: ClientRecords
+    private unowned let records: ClientRecords
     private let calls: ClientCalls
     private var state: Set<UInt64> = []
     /// While the state is requested, the last message number before the request.
