@@ -24,6 +24,7 @@ struct RegressionSeedTests {
             ("a sender exceeds the rate of its relay tenfold", .engine, 58_496_171),
             ("a pause delays the retry of a read", .engine, 58_498_878),
             ("a learner receives its view before the install", .engine, 58_499_237),
+            ("a late handshake answer brings keys that the peer has dropped", .engine, 89_888_755),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

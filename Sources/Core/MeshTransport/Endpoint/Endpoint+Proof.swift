@@ -153,9 +153,11 @@ extension Endpoint {
             fail(dial, .refused(.protocolError), now: now)
             return
         }
-        // A late answer of a process that has since been replaced must not displace its successor.
+        // A late answer must not displace newer keys. Its sender may have been replaced, or may
+        // have dropped these unconfirmed keys when it answered our other dial.
         if let known = peer(proven.proof.nodeID)?.current, known.established > dial.started,
             known.incarnation != proven.proof.incarnation
+                || known.role == .initiator && dial.mode == .member
         {
             return fail(dial, .unconfirmed, now: now)
         }
