@@ -1,4 +1,5 @@
 import Combine
+import Foundation
 import Testing
 
 @Suite("Published — 40-groupactivities §4.2") struct PublishedTests {
@@ -146,6 +147,24 @@ import Testing
         room.count = 2
         #expect(received == [0])
         killer.cancel()
+    }
+
+    @Test("a value from another thread does not overtake the replay") func replayComesFirst() {
+        nonisolated(unsafe) let room = Room()
+        var received: [Int] = []
+        let subscription = room.$count.sink { value in
+            if value == 0 {
+                let done = DispatchSemaphore(value: 0)
+                Thread.detachNewThread {
+                    room.count = 1
+                    done.signal()
+                }
+                done.wait()
+            }
+            received.append(value)
+        }
+        #expect(received == [0, 1])
+        subscription.cancel()
     }
 
     @Test("a mutation in place publishes once") func inPlace() {

@@ -52,14 +52,12 @@ final class PublishedStorage<Value> {
 
     /// Adds a subscriber and replays to it.
     func add(_ outlet: Outlet<Value, Never>) {
-        let around = current
-        let latest = audience.add(outlet)
-        switch around {
-        case nil:
-            guard let latest else { return }
-            during(.replay) { outlet.send(latest) }
-        case .emission: during(.replay) { outlet.send(value) }
-        case .replay: return
+        switch current {
+        case nil: audience.add(outlet) { value in during(.replay) { outlet.send(value) } }
+        case .emission:
+            _ = audience.add(outlet)
+            during(.replay) { outlet.send(value) }
+        case .replay: _ = audience.add(outlet)
         }
     }
 

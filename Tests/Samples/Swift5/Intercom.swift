@@ -76,7 +76,9 @@ final class Intercom: Sample {
         // Deliberately subscribes again from inside the subscriber, as some apps do. The library
         // must not turn this into unbounded recursion when the session is already joined.
         shift.$state.sink { if $0 == .joined { self.tune(to: shift) } }.store(in: &wiring)
-        shift.$activeParticipants.sink { self.headcount = $0.count }.store(in: &wiring)
+        // `Observations` can miss a change that another thread makes.
+        shift.$activeParticipants.receive(on: DispatchQueue.main)
+            .sink { self.headcount = $0.count }.store(in: &wiring)
         if shift.state != .joined { shift.join() }
     }
 }

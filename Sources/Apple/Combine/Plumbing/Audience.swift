@@ -1,3 +1,5 @@
+import Foundation
+
 /// The subscribers of one source, in the order in which they subscribed.
 ///
 /// No lock is held while a subscriber runs: a subscriber may send, subscribe and cancel. Those
@@ -8,6 +10,17 @@ final class Audience<Output, Failure: Error> {
         var completion: Subscribers.Completion<Failure>?
         /// The value that a newcomer gets first, if the source has one.
         var latest: Output?
+        /// For each outlet in its replay, the replaying thread and what other threads have sent since.
+        var replays: [ObjectIdentifier: (thread: ObjectIdentifier, queued: [Output])] = [:]
+
+        /// Queues `value` if it would otherwise overtake the replay to `outlet`.
+        mutating func enqueue(_ value: Output, for outlet: Outlet<Output, Failure>) -> Bool {
+            guard let thread = replays[ObjectIdentifier(outlet)]?.thread,
+                thread != ObjectIdentifier(Thread.current)
+            else { return false }
+            replays[ObjectIdentifier(outlet)]?.queued.append(value)
+            return true
+        }
     }
 
     private let state: Locked<State>
@@ -50,12 +63,29 @@ final class Audience<Output, Failure: Error> {
         return latest
     }
 
+    /// Adds `outlet`, and calls `replay` with the latest value and those that other threads send meanwhile.
+    func add(_ outlet: Outlet<Output, Failure>, replay: (Output) -> Void) {
+        let key: ObjectIdentifier = ObjectIdentifier(outlet)
+        let thread: ObjectIdentifier = ObjectIdentifier(Thread.current)
+        state.withLock { $0.replays[key] = (thread, []) }
+        var values: [Output] = add(outlet).map { [$0] } ?? []
+        repeat {
+            for value in values { replay(value) }
+            values = state.withLock { state in
+                let queued: [Output] = state.replays.removeValue(forKey: key)?.queued ?? []
+                if !queued.isEmpty { state.replays[key] = (thread, []) }
+                return queued
+            }
+        } while !values.isEmpty
+    }
+
     /// Sends `value` to all that are there now.
     func send(_ value: Output) {
         let (outlets, old) = state.withLock { state in
             let old = state.latest
             if old != nil, state.completion == nil { state.latest = value }
-            return (state.outlets, old)
+            let outlets: [Outlet<Output, Failure>] = state.outlets
+            return (outlets.filter { !state.enqueue(value, for: $0) }, old)
         }
         _ = consume old
         for outlet in outlets { outlet.send(value) }

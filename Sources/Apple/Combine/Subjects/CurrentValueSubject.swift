@@ -23,7 +23,7 @@ public final class CurrentValueSubject<Output, Failure: Error>: Subject {
     public func receive<S: Subscriber>(subscriber: S)
     where S.Input == Output, S.Failure == Failure {
         Outlet.open(for: subscriber) { [audience] outlet in
-            if let latest = audience.add(outlet) { outlet.send(latest) }
+            audience.add(outlet, replay: outlet.send)
         }
     }
 
