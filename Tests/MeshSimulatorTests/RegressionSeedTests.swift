@@ -25,6 +25,7 @@ struct RegressionSeedTests {
             ("a pause delays the retry of a read", .engine, 58_498_878),
             ("a learner receives its view before the install", .engine, 58_499_237),
             ("a late handshake answer brings keys that the peer has dropped", .engine, 89_888_755),
+            ("two dials to one member finish in the same instant", .engine, 91_417_037),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

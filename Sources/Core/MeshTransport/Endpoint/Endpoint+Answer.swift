@@ -211,8 +211,13 @@ extension Endpoint {
                 if invite.usesLeft == 1 { burn(invite.id, now: now) }
                 events.append(.inviteUsed(slot: invite.slot, by: claim.nodeID))
             }
-            if let old = peer.next { forget(old, of: peer, now: now) }
-            peer.next = keys
+            for old in peer.unconfirmed
+            where old.incarnation != keys.incarnation || mode != .member
+                || peer.unconfirmed.count >= Peer.unconfirmedLimit
+            {
+                forget(old, of: peer, now: now)
+            }
+            peer.unconfirmed.append(keys)
             keys.dial = endOwnDials(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
             // Refused after authentication only; nobody is displaced.

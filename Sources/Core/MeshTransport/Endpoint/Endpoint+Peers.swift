@@ -52,7 +52,11 @@ extension Endpoint {
     /// If two pairs came up within a second, that of the smaller initiator carries data at both ends
     /// (`10-security.md` §5, simultaneous open).
     mutating func install(_ keys: PairKeys, in peer: Peer, now: Instant) {
-        if peer.next === keys { peer.next = nil }
+        for older in peer.unconfirmed.prefix(while: { $0 !== keys }) where keys.role == .responder {
+            keys.dial = keys.dial ?? older.dial
+            forget(older, of: peer, now: now)
+        }
+        peer.unconfirmed.removeAll { $0 === keys }
         if peer.isConnected, peer.incarnation != keys.incarnation {
             // Another process of that identity: what was between us and the old one is over.
             sayClose(to: peer, .replaced, text: "", now: now)
@@ -245,9 +249,9 @@ extension Endpoint {
         if let id = peer.renewal, let dial = dials.first(where: { $0.id == id }) {
             drop(dial, now: now)
         }
-        let waiting = peer.isConnected ? nil : (peer.current ?? peer.next)?.dial
+        let waiting = peer.isConnected ? nil : (peer.current ?? peer.unconfirmed.last)?.dial
         for keys in peer.allKeys { release(keys, now: now) }
-        (peer.current, peer.previous, peer.next) = (nil, nil, nil)
+        (peer.current, peer.previous, peer.unconfirmed) = (nil, nil, [])
         finishConnection(of: peer, reason, now: now)
         guard let waiting else { return }
         if case .closed(let reason) = reason {
@@ -295,7 +299,7 @@ extension Endpoint {
         guard let keys else { return }
         if peer.current === keys { peer.current = nil }
         if peer.previous === keys { peer.previous = nil }
-        if peer.next === keys { peer.next = nil }
+        peer.unconfirmed.removeAll { $0 === keys }
         peer.connection.retire(space: keys.space, now: now)
         release(keys, now: now)
     }

@@ -154,7 +154,7 @@ extension Endpoint {
             return
         }
         // A late answer must not displace newer keys. Its sender may have been replaced, or may
-        // have dropped these unconfirmed keys when it answered our other dial.
+        // have dropped these keys when we confirmed those of our other dial.
         if let known = peer(proven.proof.nodeID)?.current, known.established > dial.started,
             known.incarnation != proven.proof.incarnation
                 || known.role == .initiator && dial.mode == .member

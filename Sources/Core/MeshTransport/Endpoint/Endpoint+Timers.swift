@@ -39,7 +39,7 @@ extension Endpoint {
     }
 
     private mutating func advance(_ peer: Peer, now: Instant) {
-        if let next = peer.next {
+        for next in peer.unconfirmed {
             if next.established + configuration.confirmationTimeout <= now {
                 // Its initiator never answered: nothing of it is left.
                 forget(next, of: peer, now: now)
@@ -49,7 +49,7 @@ extension Endpoint {
             }
         }
         guard peer.isConnected || peer.isGated else {
-            if peer.next == nil { end(peer, .lost, now: now) }
+            if peer.unconfirmed.isEmpty { end(peer, .lost, now: now) }
             return
         }
         let silence = now - peer.lastHeard
@@ -100,7 +100,7 @@ extension Endpoint {
     /// When our own handshake with a peer is due; `nil` if none is.
     private func renewalInstant(of peer: Peer, now: Instant) -> Instant? {
         guard !peer.isAway, let current = peer.current else { return peer.nextAttempt }
-        guard peer.next == nil else { return nil }
+        guard peer.unconfirmed.isEmpty else { return nil }
         guard current.box.traffic.wantsRekey(now: now) else {
             return max(
                 peer.nextAttempt,
@@ -162,7 +162,7 @@ extension Endpoint {
             guard let instant else { return }
             earliest = min(earliest ?? instant, instant)
         }
-        if let next = peer.next {
+        for next in peer.unconfirmed {
             note(next.resend.next)
             note(next.established + configuration.confirmationTimeout)
         }

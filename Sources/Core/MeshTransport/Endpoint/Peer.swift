@@ -9,6 +9,8 @@ final class Peer {
     /// The bytes per second that a relay forwards for one sender.
     static let relayRate: Double = 2_500_000
 
+    static let unconfirmedLimit: Int = 3
+
     let nodeID: NodeID
     /// Which of the peer's lives the connection belongs to.
     var incarnation: UInt64
@@ -23,8 +25,10 @@ final class Peer {
     var current: PairKeys? { didSet { isSettled = false } }
     /// The keys before; they open, and seal acknowledgments.
     var previous: PairKeys? { didSet { isSettled = false } }
-    /// A pair we answered whose initiator has not shown that it has the keys.
-    var next: PairKeys? { didSet { isSettled = false } }
+    /// The pairs we answered whose initiator has not shown that it has the keys, oldest first.
+    ///
+    /// It may have dialed several addresses at once, and uses whichever answer reaches it first.
+    var unconfirmed: [PairKeys] = [] { didSet { isSettled = false } }
     var paths: PathManager { didSet { isSettled = false } }
     /// The bytes that may be relayed for the peer.
     var relayBudget: TokenBucket
@@ -86,7 +90,7 @@ final class Peer {
     func unsettle() { isSettled = false }
 
     /// The keys that are held.
-    var allKeys: [PairKeys] { [next, current, previous].compactMap(\.self) }
+    var allKeys: [PairKeys] { unconfirmed + [current, previous].compactMap(\.self) }
 
     /// A number space for the keys of a new handshake.
     func takeSpace() -> UInt32 {
