@@ -17,6 +17,8 @@ package final class EngineProcess: MeshProcess {
     /// The application, in runs that have one.
     var client: SimulatedClient?
     package private(set) var transfers: Int = 0
+    /// Excused steps that are taken a round trip after their datagram was sent.
+    private var awaitedAcknowledgments: Int = 0
 
     private var engine: Engine
     private let disk: SimulatedDisk?
@@ -85,7 +87,12 @@ package final class EngineProcess: MeshProcess {
     }
 
     package func handle(datagram: RawSpan, on path: NetworkPath, now: Instant) {
-        countTransfer(bytes: datagram.byteCount)
+        if spendAllowance(bytes: datagram.byteCount) {
+            transfers += 2
+        } else if awaitedAcknowledgments > 0 {
+            awaitedAcknowledgments -= 1
+            transfers += 1
+        }
         engine.handle(.datagram(datagram, from: path.remote, to: path.local), now: now)
     }
 
@@ -124,18 +131,20 @@ package final class EngineProcess: MeshProcess {
         } while !commands.isEmpty
         swap(&outlets.batch, &batch)
         if client != nil {
-            for entry in batch.entries { countTransfer(bytes: entry.byteCount) }
+            let sent: Int = batch.entries.count { spendAllowance(bytes: $0.byteCount) }
+            transfers += sent
+            awaitedAcknowledgments += sent
         }
         return earliest(deadline, disk?.deadline)
     }
 
     /// Excuses a full datagram's step and its acknowledgment's, while large payloads justify them.
-    private func countTransfer(bytes: Int) {
+    private func spendAllowance(bytes: Int) -> Bool {
         guard bytes >= 1000, let records = client?.records, records.transferAllowance > 0 else {
-            return
+            return false
         }
         records.transferAllowance -= 2
-        transfers += 2
+        return true
     }
 
     package var marks: ConsensusMarks? { engine.inspectConsensus { $0.marks } }
