@@ -53,14 +53,15 @@ struct CounterTests {
             try #require(await party.programs[1].fast)
         )
         // It asks for its first message and then stands still.
-        try await party.participants[1].run {
+        let reader = try await party.participants[1].run {
             let messages = receiver.messages(of: Late.self)
-            Task {
+            return Task {
                 for await _ in messages {
                     for await _ in AsyncStream<Void>.makeStream().stream {}
                 }
             }
         }
+        defer { reader.cancel() }
         for round in 0..<12 {
             try await party.participants[0].run {
                 for number in 0..<100 { try await sender.send(Late(number: round * 100 + number)) }

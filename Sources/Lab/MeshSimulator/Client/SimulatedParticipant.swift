@@ -21,7 +21,7 @@ final class SimulatedParticipant {
 
     private let life: Life
     private unowned let records: ClientRecords
-    private let calls: ClientCalls
+    private unowned let calls: ClientCalls
     private var state: Set<UInt64> = []
     /// While the state is requested, the last message number before the request.
     private var requestedAfter: UInt64?
