@@ -8,7 +8,7 @@ import Synchronization
 /// Serves streams to the player over HTTP on loopback, each under a random path.
 ///
 /// Its pointers are safe because the library calls back only until `deinit` has stopped it, and
-/// releases each ``Body`` once.
+/// releases each `Body` once.
 @safe
 final class RangeServer {
     private final class Body {
