@@ -26,6 +26,7 @@ struct RegressionSeedTests {
             ("a learner receives its view before the install", .engine, 58_499_237),
             ("a late handshake answer brings keys that the peer has dropped", .engine, 89_888_755),
             ("two dials to one member finish in the same instant", .engine, 91_417_037),
+            ("a leader forms a view alone and leaves in the same step", .engine, 142_071_130),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

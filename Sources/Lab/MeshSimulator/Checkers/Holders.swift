@@ -27,6 +27,12 @@ package struct Holders: Sendable {
         heads[seen.head.epoch, default: [:]][seen.tag] = max(known, seen.head.index)
     }
 
+    /// Records a view whose only member is its proposer.
+    package mutating func noteSoleMember(of epoch: Epoch) {
+        guard members[epoch] == nil else { return }
+        (members[epoch], heads[epoch]) = ([epoch.proposer], [epoch.proposer: 0])
+    }
+
     /// A client heard that its write took effect at `position`.
     package func acknowledge(_ position: Position, _ branches: Branches) throws(Violation) {
         if isHeld(position, by: position.epoch) { return }

@@ -59,6 +59,7 @@ extension EngineRun {
             answer(request, event)
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
+        case .view(let view) where view.members.count == 1: noteSoleView(view.epoch, of: life)
         case .view, .inviteUsed, .inviteBurned, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit, .invitedBack:
             break

@@ -433,6 +433,15 @@ package class SimulationRun<Process: MeshProcess> {
         )
     }
 
+    /// Covers a process that forms a view alone and leaves in one step, so that it is never observed.
+    func noteSoleView(_ epoch: Epoch, of life: Life) {
+        guard world.nodes[life.node].process?.marks == nil, life.node < lastMarks.count,
+            let head = lastMarks[life.node]?.marks.head
+        else { return }
+        history.branches.note(epoch, after: head)
+        holders.noteSoleMember(of: epoch)
+    }
+
     /// A write took effect; answers who holds it. `isStored` if the writer's view has disks.
     func acknowledged(_ position: Position, isStored: Bool = false) throws(Violation) -> [Life] {
         reads.acknowledge(position)
