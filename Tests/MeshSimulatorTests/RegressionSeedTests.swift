@@ -27,6 +27,8 @@ struct RegressionSeedTests {
             ("a late handshake answer brings keys that the peer has dropped", .engine, 89_888_755),
             ("two dials to one member finish in the same instant", .engine, 91_417_037),
             ("a leader forms a view alone and leaves in the same step", .engine, 142_071_130),
+            ("a removed member is expelled after an adoption", .engine, 142_072_456),
+            ("the last member leaves while the others restart", .engine, 142_073_175),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -153,7 +153,7 @@ extension ConsensusCore {
         )
     }
 
-    /// Bounds retries, because a pause inflates the timeout and a follower seldom measures it anew.
+    /// Bounds retries, because a pause inflates the timeout and a follower seldom measures it again.
     private func longestRetry(_ leader: ProcessID) -> Duration {
         .milliseconds(240) + slack(leader.tag) * 4
     }

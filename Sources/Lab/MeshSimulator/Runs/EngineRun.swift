@@ -163,6 +163,13 @@ package final class EngineRun: SimulationRun<EngineProcess> {
                 return "n\(node.index) is running but is not in the room"
             }
         }
+        for node in world.nodes {
+            guard let process = node.process, process.role == .leader else { continue }
+            let absent: [ProcessID] = process.inspect { $0.estranged } ?? []
+            if absent.contains(where: { process.roster?.revoked.contains($0.nodeID) == true }) {
+                return "n\(node.index) still expects a removed member to return"
+            }
+        }
         if let waiting = pending.min(by: { $0.key < $1.key }) {
             return "\(waiting.value.life) is waiting for a response to request "
                 + "\(waiting.value.request)"

@@ -252,10 +252,13 @@ package class SimulationRun<Process: MeshProcess> {
     }
 
     /// The first process that knows the room says so, once it has had time to hear the others.
-    private func adoptPrimary() throws(Violation) {
+    ///
+    /// Returns `false` if none is suspended by then, as when all that remain are still restarting.
+    private func adoptPrimary() throws(Violation) -> Bool {
         try advance(to: world.time + .seconds(1))
-        guard let first = core().first(where: { $0.role == .suspended })?.life.node else { return }
-        try adoptPrimary(first)
+        guard let first = core().first(where: { $0.role == .suspended }) else { return false }
+        try adoptPrimary(first.life.node)
+        return true
     }
 
     private func play(_ lines: [RunScript.Line]) throws(Violation) {
@@ -329,8 +332,7 @@ package class SimulationRun<Process: MeshProcess> {
     private func adoptIfLost() throws(Violation) -> Bool {
         guard policy.isMajority, weight.isLost else { return false }
         world.note("no component has the weight")
-        try adoptPrimary()
-        return true
+        return try adoptPrimary()
     }
 
     /// Waits until the live core is one room with nothing unfinished.
