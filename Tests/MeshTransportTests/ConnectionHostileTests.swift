@@ -364,6 +364,19 @@ struct ConnectionHostileTests {
         #expect(pair.violation == nil)
     }
 
+    @Test("an acknowledgment that arrives under the former keys after a resume is valid")
+    func lateAcknowledgment() throws {
+        var pair = ConnectionPair(seed: 1, link: ConnectionPair.Link())
+        let channel = try pair.left.openChannel(name: [1], class: .normal)
+        pair.run(for: .seconds(1))
+        _ = try pair.left.send([7], on: channel, now: pair.now)
+        pair.run(for: .milliseconds(17))
+        pair.rekey(resumed: true)
+        pair.run(for: .seconds(1))
+        #expect(pair.violation == nil)
+        #expect(pair.received(.right).map(\.bytes) == [[7]])
+    }
+
     @Test("channels resume after an absence: exactly once, in order")
     func resume() throws {
         for seed in UInt64(1)...4 {

@@ -235,9 +235,7 @@ package struct Connection: Sendable {
     /// acknowledged, and both sides exchange RESUME.
     package mutating func adopt(space: UInt32, resumed: Bool, now: Instant) {
         if resumed {
-            for other in spaces where other.identifier != space {
-                retire(space: other.identifier, now: now)
-            }
+            // The former spaces stay as long as their keys, because late packets are still acknowledged.
             migrate(now: now)
             enqueue(.resume(from: 0))
         }
