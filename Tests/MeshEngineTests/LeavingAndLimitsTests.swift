@@ -66,6 +66,20 @@ struct LeavingAndLimitsTests {
         #expect(write())
     }
 
+    @Test("a node that is cut off while it leaves does not acknowledge a write that only it holds")
+    func soleCopyWhenLeaving() throws {
+        let world = try EngineWorld.room(2)
+        let session = try world.startSession(on: 0, joining: [1])
+        world.passes = { _, _ in false }
+        // The leave waits for this message, and the node forms a view of its own meanwhile.
+        send("a", in: session, as: 80, by: world)
+        world.command(0, .submit(81, .put(key: "k", value: [1]), session: session, level: .majority))
+        world.command(0, .leaveRoom(82))
+        world.run(.seconds(5))
+        #expect(world.count(0) { if case .completed(81, .failure) = $0 { true } else { false } } == 1)
+        #expect(world.count(0) { if case .left(82) = $0 { true } else { false } } == 1)
+    }
+
     @Test("a session that nobody joins lives for 60 s — 40-groupactivities §4")
     func unjoined() throws {
         let world = try EngineWorld.room(2)

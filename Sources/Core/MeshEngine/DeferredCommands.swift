@@ -15,6 +15,7 @@ struct DeferredCommands {
     private var entries: [Entry] = []
 
     var deadline: Instant? { entries.isEmpty ? nil : entries.map(\.deadline).min() }
+    var isLeavingRoom: Bool { entries.contains { $0.session == nil } }
 
     /// Keeps the command if it must wait, and returns whether it did.
     mutating func hold(_ command: Command, behind messaging: Messaging, now: Instant) -> Bool {

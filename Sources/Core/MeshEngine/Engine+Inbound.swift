@@ -168,7 +168,7 @@ extension Engine {
             viewChanged(now: now)
         case .completed(let ticket, let result):
             guard let request = operations.answered(ticket) else { return }
-            complete(request, committed(result), now: now)
+            complete(request, isLeavingAlone ? .failure(.notJoined) : committed(result), now: now)
         case .readReady(let ticket, let position):
             guard let request = operations.answered(ticket) else { return }
             events.append(.readReady(request, .success(position)))

@@ -36,6 +36,12 @@ extension Engine {
         }
     }
 
+    /// Whether this node is cut off, has no disk and is about to leave, so that a write would end with it.
+    var isLeavingAlone: Bool {
+        deferred.isLeavingRoom && !process.isDurable && view?.members.count == 1
+            && inspectConsensus { !$0.estranged.isEmpty } == true
+    }
+
     /// Whether a command must be refused while no member has a disk.
     ///
     /// A program would otherwise acknowledge a change to a stored session and lose it by exiting.

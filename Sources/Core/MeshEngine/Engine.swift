@@ -53,7 +53,7 @@ package struct Engine: ~Copyable {
     var directory: Directory = Directory()
     package let messaging: Messaging = Messaging()
     package let attachments: Attachments
-    private var deferred: DeferredCommands = DeferredCommands()
+    private(set) var deferred: DeferredCommands = DeferredCommands()
     var operations = Operations()
     /// Whether this life was in a room: that takes nobody back who left it.
     var wasInRoom = false
