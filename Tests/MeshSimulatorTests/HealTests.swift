@@ -37,4 +37,35 @@ import Testing
             """
         #expect(try RunScript(parsing: text).run().violation == nil)
     }
+
+    @Test("branches that restart beside a slow disk do not wait for each other's views")
+    func slowRecovery() throws {
+        let text = """
+            huddle sim script 1
+            layer engine
+            seed 440765128
+            faults 6s to 18266136649ns
+            healed
+            returns no
+            disks n0 n1 n2 n3 n4
+            node n0 offset 1s drift 0ppm
+            node n1 offset 1s drift 0ppm
+            node n2 offset 1s drift 0ppm
+            node n3 offset 1s drift 0ppm
+            node n4 offset 1s drift 0ppm
+            at 6s conditions delay 971717407ns
+            at 14363861582ns disk n4 640ms
+            at 15345818118ns crash n0
+            at 15345818118ns crash n2
+            at 15345818118ns crash n1
+            at 15792778409ns restart n4
+            at 15847246588ns restart n3
+            at 16383983212ns restart n2
+            at 16994351890ns disk n4 2ms
+            at 17053804720ns restart n0
+            at 17727033633ns disk n4 160ms
+            at 18150482737ns restart n1
+            """
+        #expect(try RunScript(parsing: text).run().violation == nil)
+    }
 }

@@ -50,6 +50,7 @@ extension ConsensusCore {
 
     mutating func receiveBeacon(_ beacon: Message.Beacon, _ process: ProcessID) {
         guard beacon.epoch.proposer == process.tag, !isDistrusted(process.tag) else { return }
+        noteExclusion(from: beacon.epoch)
         if followsMajority, role == .suspended || beacon.isPrimary, follow(beacon, of: process) {
             return
         }

@@ -55,11 +55,19 @@ extension ConsensusCore {
         guard attempt == nil, catchUp?.target == nil, now >= nextPatienceDue,
             !followsMajority && !prefersQuorum || mayOutweigh(with: reachable.map(\.tag))
         else { return }
+        // After a divergence the others would only be left out again, and wait for a view that omits them.
+        let isAlone: Bool = recovery?.hasDiverged == true && !followsMajority
         campaign(
-            members: reachable.prefix(Limits.members - 1).map {
+            members: reachable.prefix(isAlone ? 0 : Limits.members - 1).map {
                 view?.member(tag: $0.tag) ?? Member(process: $0, ability: 0, joined: .zero)
             }
         )
+    }
+
+    /// Ends the wait for a promised view, if a beacon shows that it was formed without this process.
+    mutating func noteExclusion(from epoch: Epoch) {
+        guard recovery != nil, epoch.proposer == promised.proposer, epoch >= promised else { return }
+        promisedAt = now - .seconds(60)
     }
 
     private var reachable: [ProcessID] {
