@@ -27,10 +27,10 @@ package struct Holders: Sendable {
         heads[seen.head.epoch, default: [:]][seen.tag] = max(known, seen.head.index)
     }
 
-    /// Records a view whose only member is its proposer.
+    /// Records a view whose only member is its proposer, which holds whatever it commits.
     package mutating func noteSoleMember(of epoch: Epoch) {
         guard members[epoch] == nil else { return }
-        (members[epoch], heads[epoch]) = ([epoch.proposer], [epoch.proposer: 0])
+        (members[epoch], heads[epoch]) = ([epoch.proposer], [epoch.proposer: .max])
     }
 
     /// A client heard that its write took effect at `position`.
