@@ -60,6 +60,24 @@ struct BackgroundTests {
         #expect(p99 <= .milliseconds(14), "\(p99)")
     }
 
+    @Test("seven transfers that start together on a LAN do not fill the queue")
+    func simultaneousStart() {
+        let thin = FlowRun.Plan(.steady(bytes: 200, every: .milliseconds(1)))
+        var path = LinkConditions()
+        (path.delay, path.mtuBytes) = (.microseconds(100), 1472)
+        var run = FlowRun(
+            seed: 1,
+            rateBitsPerSecond: 100_000_000,
+            queue: .bytes(250_000),
+            path: path,
+            flows: [thin] + Array(repeating: background, count: 7)
+        )
+        run.run(until: .milliseconds(2200))
+        let worst = run.figures[0].latencies.dropFirst(1000).max() ?? .seconds(1)
+        // New connections send their first ten packets before they know the path; the queue holds 20 ms.
+        #expect(worst <= .milliseconds(9), "\(worst)")
+    }
+
     @Test("what yields takes up the link again once the other is silent")
     func back() {
         let bulk = FlowRun.Plan(.bulk(messageBytes: 16 << 10), stop: .seconds(5))

@@ -168,6 +168,15 @@ struct FlowTests {
         #expect((0.5...2).contains(share), "\(share)")
     }
 
+    @Test("a flow does not starve CUBIC in a buffer of ten packets")
+    func shallowBufferBesideCubic() {
+        var run = Cell(megabits: 10, roundTrip: 0.002, buffer: 1).run([
+            FlowRun.Plan(.bulk(messageBytes: 16 << 10)), FlowRun.Plan(.rival, start: .seconds(3)),
+        ])
+        let rates = run.measure(from: 10, to: 30).rates
+        #expect((0.5...2.5).contains(rates[0] / rates[1]), "\(rates)")
+    }
+
     @Test("a way that became longer is no queue, and is not yielded to for ever")
     func longerWay() {
         let cell = Cell(megabits: 20, roundTrip: 0.0003, buffer: 100)

@@ -98,8 +98,9 @@ extension Drift {
     mutating func compete(_ sample: AckSample, _ gone: Double) {
         let delay = queueDelay
         rival.greatestDelay = max(rival.greatestDelay, delay)
-        if sample.lostPackets.all > 0, delay > rival.greatestDelay / 2,
-            now.seconds(since: rival.cubic.lastCut) >= smoothed
+        let sinceCut: Double = now.seconds(since: rival.cubic.lastCut)
+        if sample.lostPackets.all > 0 && delay > rival.greatestDelay / 2 && sinceCut >= smoothed
+            || isShallowBufferFull && sinceCut >= 6 * smoothed
         {
             rival.cubic.lastCut = now
             let maximum = packets
@@ -120,6 +121,12 @@ extension Drift {
         if wanted > packets {
             size += min((wanted - packets) / packets, 0.5) * Double(sample.acknowledged)
         }
+    }
+
+    /// A buffer of a few packets drops a rival's bursts and spares paced packets, so its filling counts as a loss.
+    private var isShallowBufferFull: Bool {
+        baseTime < Self.localRoundTrip && rival.growth == nil
+            && rival.greatestDelay < 24 * packetTime && queueDelay > 0.8 * rival.greatestDelay
     }
 
     private var cubicWindow: Double { rival.cubic.window(at: now, ahead: smoothed) }

@@ -23,6 +23,15 @@ extension Drift {
         lookAtLoss()
     }
 
+    /// Cuts the window after a loss near the target, because a LAN's buffer may hold no more than that.
+    mutating func yieldToOverflow() {
+        guard baseTime < Self.localRoundTrip, queueDelay > 0.75 * target,
+            now.seconds(since: rival.cubic.lastCut) >= smoothed
+        else { return }
+        rival.cubic.lastCut = now
+        size *= 0.8
+    }
+
     /// Bounds the loss at a policer near a fifth.
     private mutating func cap() {
         guard bandwidth.value > 0 else { return }

@@ -38,6 +38,8 @@ struct Drift: Sendable {
     /// The most loss that is taken for the link's own.
     static let randomLossMaximum = 0.6
     static let initialPackets = 10
+    /// The longest round trip of a path that counts as local.
+    static let localRoundTrip: Double = 0.004
     /// With no more than this in flight, a connection counts as idle.
     private static let trickleBytes: Double = 6000
     /// More than any link of ours holds; bounds the memory of sent packets.
@@ -150,7 +152,7 @@ struct Drift: Sendable {
     /// The same with a window of so many packets.
     func target(ofPackets packets: Double) -> Double {
         let root = packets.squareRoot().squareRoot()
-        return (0.3 / root * max(baseTime, 0.008) + 0.8 * jitter + packetTime) * share
+        return (0.3 / root * max(baseTime, 0.005) + 0.8 * jitter + packetTime) * share
     }
 
     /// How long the link took for a packet at best in the last ten seconds.
@@ -190,14 +192,24 @@ struct Drift: Sendable {
         switch mode {
         case .start:
             if sample.isFull { size += gone }
+
             // On a slow link, the queue would overflow long before the round ends.
             let delay: Double = (sample.roundTrip?.inSeconds ?? 0) - baseTime
             if sample.isFull, delay > max(baseTime, 0.03) { leaveStart() }
-        case .cruise: cruise(gone, isFull: sample.isFull)
+        case .cruise:
+            if sample.lostPackets.all > 0 { yieldToOverflow() }
+            cruise(gone, isFull: sample.isFull)
         case .compete: compete(sample, gone)
         }
         if sample.roundEnded { endRound(sample) }
         size = min(max(size, Self.minimumPackets * packet), Double(Self.maximumBytes))
+    }
+
+    /// Skips the start on a local path, where round trips are so short that cruising fills it soon enough.
+    mutating func skipStart(ifLocal roundTrip: Duration) {
+        guard mode == .start, roundTrip.inSeconds < Self.localRoundTrip else { return }
+        size = Self.minimumPackets * packet
+        leaveStart()
     }
 
     /// A probe left since nothing was heard; from the fourth in a row it is an outage.

@@ -121,6 +121,10 @@ extension Connection {
         into buffer: inout [UInt8],
         now: Instant
     ) {
+        // Background transfers start to many peers at once, and would overfill their shared queue.
+        if !scheduler.isEmpty(.background) {
+            background.skipStart(ifLocal: roundTrip.minimum - peerDelay)
+        }
         // Each round either fills the packet or empties a class's turn; the background yields to a window of its own.
         while buffer.count < draft.end {
             let mayYield = probesAllowed > 0 || backgroundInFlight < background.window
