@@ -24,19 +24,23 @@ extension AcknowledgmentFrame {
 }
 
 extension AcknowledgmentFrame {
+    init(_ reader: inout ByteReader, hasCongestion: Bool) throws(WireError) {
+        self.init(ranges: [0...0], delay: 0)
+        try read(&reader, hasCongestion: hasCongestion)
+    }
+
     /// Reads the fields behind the type byte; ranges below zero are `invalid` (RFC 9000 §19.3.1).
-    init(
-        _ reader: inout ByteReader,
-        hasCongestion: Bool
-    ) throws(WireError) {
+    ///
+    /// The frame keeps the memory of its former ranges.
+    package mutating func read(_ reader: inout ByteReader, hasCongestion: Bool) throws(WireError) {
         let start = reader.offset
         let largest = try reader.readVariable()
         delay = try reader.readVariable()
         let count = try reader.readCount(limit: Frame.acknowledgmentRanges)
         let first = try reader.readVariable()
         guard first <= largest else { throw .invalid(at: start) }
-        ranges = [largest - first...largest]
-        ranges.reserveCapacity(count + 1)
+        ranges.removeAll(keepingCapacity: true)
+        ranges.append(largest - first...largest)
         var lowest = largest - first
         for _ in 0..<count {
             let place = reader.offset

@@ -91,7 +91,10 @@ package struct Queue<Element> {
     /// Appends an element, whatever the limits say.
     @inlinable
     package mutating func append(_ element: consuming Element, byteCount: Int = 0) {
-        ring[slot(count)] = Slot(element, byteCount: byteCount)
+        // Safe: the free slot holds no element, so there is nothing to release.
+        unsafe ring.mutableAddress(of: slot(count)).initialize(
+            to: Slot(element, byteCount: byteCount)
+        )
         length += 1
         bytes += byteCount
         if count == ring.count { grow() }

@@ -2,17 +2,18 @@ import MeshWire
 
 /// What the peer acknowledged, and what follows from it (RFC 9002 §5).
 extension Connection {
-    mutating func receive(
-        _ frame: AcknowledgmentFrame,
+    mutating func receiveAcknowledgment(
+        _ ranges: [ClosedRange<UInt64>],
+        _ microseconds: UInt64,
         _ space: Int,
         now: Instant
     ) throws(ProtocolViolation) {
-        let largest = frame.ranges[0].upperBound
+        let largest = ranges[0].upperBound
         guard let largestSent = spaces[space].largestSent, largest <= largestSent else {
             throw .unsentAcknowledged(largest)
         }
         for number in spaces[space].unsent
-        where frame.ranges.contains(where: { $0.contains(number) }) {
+        where ranges.contains(where: { $0.contains(number) }) {
             throw .unsentAcknowledged(number)
         }
         let isLargestNew = spaces[space].largestAcknowledged.map { largest > $0 } ?? true
@@ -25,8 +26,8 @@ extension Connection {
         var samples = AckSamples()
         var newest: SentPacket?
         var largestTime: Instant?
-        for range in frame.ranges {
-            for news in spaces[space].acknowledged.insert(range) {
+        for range in ranges {
+            while let news = spaces[space].acknowledged.fillFirstGap(in: range) {
                 arrived += news.upperBound - news.lowerBound + 1
                 var place = spaces[space].sent.partition { $0.number >= news.lowerBound }
                 while let packet = spaces[space].sent[place], packet.number <= news.upperBound {
@@ -45,7 +46,7 @@ extension Connection {
         let advance: UInt64 = previous.map { max(largest, $0) - $0 - UInt64(offPath) } ?? arrived
         meter.record(sent: advance, arrived: arrived, now: now)
         if isLargestNew, let largestTime {
-            let delay = min(Duration.microseconds(Int64(min(frame.delay, 1 << 40))), peerDelay)
+            let delay = min(Duration.microseconds(Int64(min(microseconds, 1 << 40))), peerDelay)
             roundTrip.update(now - largestTime, delay: delay, now: now)
             samples.all.roundTrip = roundTrip.latest
             meter.record(roundTrip: max(roundTrip.latest - delay, .zero))

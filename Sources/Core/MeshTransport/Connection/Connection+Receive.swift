@@ -45,6 +45,14 @@ extension Connection {
                     elicits = true
                     atOnce = atOnce || header.acknowledgesAtOnce
                     try receive(header, bytes, now: now)
+                case Frame.Kind.acknowledgment:
+                    try acknowledgment.read(&reader, hasCongestion: false)
+                    try receiveAcknowledgment(
+                        acknowledgment.ranges,
+                        acknowledgment.delay,
+                        space,
+                        now: now
+                    )
                 default:
                     let frame = try Frame(kind: kind, reading: &reader)
                     elicits = elicits || frame.elicitsAcknowledgment
@@ -75,7 +83,7 @@ extension Connection {
     ) throws(ProtocolViolation) {
         switch frame {
         case .acknowledgment(let frame):
-            try receive(frame, space, now: now)
+            try receiveAcknowledgment(frame.ranges, frame.delay, space, now: now)
         case .control(let machine, let bytes):
             events.append(.control(machine: machine, bytes))
         case .window(let channel, let limit):

@@ -17,22 +17,24 @@ extension Connection {
         into buffer: inout [UInt8],
         now: Instant
     ) {
-        var ranges = spaces[space].received.ranges[...]
+        var end: Int = spaces[space].received.ranges.count
         if spaces[space].acknowledgmentDue == nil {
             // Ranges are dropped once their ACK is acknowledged, which on an idle link takes a ping
             // (RFC 9000 §13.2.4). The newest are left out, because they would give a late RTT sample.
-            guard isPingOwed, ranges.count > 5 else { return }
-            ranges.removeLast(2)
+            guard isPingOwed, end > 5 else { return }
+            end -= 2
         }
-        guard let largest = ranges.last?.upperBound else { return }
+        guard end > 0 else { return }
         let waited = max(now - spaces[space].largestReceivedAt, .zero)
         // A range costs at most 16 bytes, and type, delay, count and first 25.
         let room = max(1, (draft.end - draft.start - 25) / 16)
-        let frame = AcknowledgmentFrame(
-            ranges: Array(ranges.suffix(room).reversed()),
-            delay: UInt64(waited.wholeNanoseconds / 1000)
-        )
-        frame.encode(into: &buffer)
+        acknowledgment.ranges.removeAll(keepingCapacity: true)
+        for index in (max(0, end - room)..<end).reversed() {
+            acknowledgment.ranges.append(spaces[space].received.ranges[index])
+        }
+        acknowledgment.delay = UInt64(waited.wholeNanoseconds / 1000)
+        acknowledgment.encode(into: &buffer)
+        let largest: UInt64 = acknowledgment.ranges[0].upperBound
         if !isAlone { draft.frames.append(.acknowledgment(largest: largest)) }
     }
 

@@ -69,6 +69,8 @@ package struct Connection: Sendable {
     var currentSpace: UInt32?
     /// The memory of the last ``PacketDraft``'s frames, for the next.
     var draftFrames: [SentFrame] = []
+    /// The last acknowledgment that was read or written, kept for its memory.
+    var acknowledgment: AcknowledgmentFrame = AcknowledgmentFrame(ranges: [0...0], delay: 0)
     var roundTrip = RoundTripEstimator()
     var meter: LinkMeter = LinkMeter()
     var congestion: Drift
@@ -273,7 +275,7 @@ package struct Connection: Sendable {
     /// Leaves a skipped packet out of the loss figure, because it went on another path.
     mutating func excludeFromLoss(space: UInt32, number: UInt64) {
         let index: Int = spaceIndex(space)
-        _ = spaces[index].acknowledged.insert(number...number)
+        _ = spaces[index].acknowledged.insert(number)
         spaces[index].acknowledged.trim(to: 4 * Frame.acknowledgmentRanges)
         spaces[index].offPath = spaces[index].offPath.suffix(255) + [number]
     }

@@ -1,3 +1,5 @@
+import MeshWire
+
 /// A set of numbers, kept as sorted closed ranges, lowest first; the lowest go beyond `limit`.
 ///
 /// Holds the packet numbers that came (RFC 9000 §13.2.3) and the channels that are closed.
@@ -18,46 +20,41 @@ struct NumberRanges: Hashable, Sendable {
     mutating func insert(_ number: UInt64) -> Insertion {
         let index = partition(number)
         if index < ranges.count, ranges[index].contains(number) { return .duplicate }
-        let joinsLower = index > 0 && ranges[index - 1].upperBound &+ 1 == number
-        let joinsUpper = index < ranges.count && number &+ 1 == ranges[index].lowerBound
+        return insert(number...number, at: index)
+    }
+
+    /// Adds and returns the lowest run of missing numbers in `range`, which must lie below 2^62.
+    mutating func fillFirstGap(in range: ClosedRange<UInt64>) -> ClosedRange<UInt64>? {
+        var (start, index): (UInt64, Int) = (range.lowerBound, partition(range.lowerBound))
+        if index < ranges.count, ranges[index].lowerBound <= start {
+            (start, index) = (ranges[index].upperBound + 1, index + 1)
+        }
+        guard start <= range.upperBound else { return nil }
+        let limit: UInt64 = index < ranges.count ? ranges[index].lowerBound - 1 : .max
+        let gap: ClosedRange<UInt64> = start...min(range.upperBound, limit)
+        _ = insert(gap, at: index)
+        return gap
+    }
+
+    /// Adds numbers that all lie between the ranges at `index - 1` and `index`.
+    private mutating func insert(_ new: ClosedRange<UInt64>, at index: Int) -> Insertion {
+        let joinsLower = index > 0 && ranges[index - 1].upperBound &+ 1 == new.lowerBound
+        let joinsUpper = index < ranges.count && new.upperBound &+ 1 == ranges[index].lowerBound
         switch (joinsLower, joinsUpper) {
         case (true, true):
             ranges[index - 1] = ranges[index - 1].lowerBound...ranges[index].upperBound
             ranges.remove(at: index)
             return .closedGap
         case (true, false):
-            ranges[index - 1] = ranges[index - 1].lowerBound...number
+            ranges[index - 1] = ranges[index - 1].lowerBound...new.upperBound
             return index == ranges.count ? .extended : .apart
         case (false, true):
-            ranges[index] = number...ranges[index].upperBound
+            ranges[index] = new.lowerBound...ranges[index].upperBound
             return .apart
         case (false, false):
-            ranges.insert(number...number, at: index)
+            ranges.insert(new, at: index)
             return .apart
         }
-    }
-
-    /// Adds a range of numbers below 2^62 and answers with the parts that were not there.
-    mutating func insert(_ range: ClosedRange<UInt64>) -> [ClosedRange<UInt64>] {
-        let start = partition(range.lowerBound > 0 ? range.lowerBound - 1 : 0)
-        var end = start
-        var position = range.lowerBound
-        var merged = range
-        var new: [ClosedRange<UInt64>] = []
-        while end < ranges.count, ranges[end].lowerBound <= range.upperBound + 1 {
-            let old = ranges[end]
-            if old.lowerBound > position {
-                new.append(position...min(old.lowerBound - 1, range.upperBound))
-            }
-            position = max(position, old.upperBound + 1)
-            let lower = min(merged.lowerBound, old.lowerBound)
-            merged = lower...max(merged.upperBound, old.upperBound)
-            end += 1
-        }
-        if position <= range.upperBound { new.append(position...range.upperBound) }
-        guard !new.isEmpty else { return new }
-        ranges.replaceSubrange(start..<end, with: CollectionOfOne(merged))
-        return new
     }
 
     /// Forgets the lowest ranges until `count` are left.
@@ -82,12 +79,6 @@ struct NumberRanges: Hashable, Sendable {
     /// The first range that ends at or above `number`.
     private func partition(_ number: UInt64) -> Int {
         if let last = ranges.last, last.upperBound < number { return ranges.count }
-        var low = 0
-        var high = ranges.count
-        while low < high {
-            let middle = (low + high) / 2
-            if ranges[middle].upperBound >= number { high = middle } else { low = middle + 1 }
-        }
-        return low
+        return ranges.partitionPoint { $0.upperBound >= number }
     }
 }

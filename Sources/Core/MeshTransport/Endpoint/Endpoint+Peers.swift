@@ -11,12 +11,7 @@ extension Endpoint {
     }
 
     private func position(of nodeID: NodeID) -> Int {
-        var (low, high) = (0, peerTable.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if peerTable[middle].nodeID < nodeID { low = middle + 1 } else { high = middle }
-        }
-        return low
+        peerTable.partitionPoint { !($0.nodeID < nodeID) }
     }
 
     /// The peer that proved itself, a new one if need be; `nil` if the room is full.

@@ -107,6 +107,7 @@ extension Endpoint {
             install(keys, in: peer, now: now)
         }
         peer.lastHeard = now
+        if keys !== peer.current { peer.invalidateTimers() }
         // Heard again under the keys of before: the silence is over, and nothing was lost.
         if peer.isAway, peer.current === keys || peer.previous === keys { peer.isAway = false }
         if path != peer.paths.current {

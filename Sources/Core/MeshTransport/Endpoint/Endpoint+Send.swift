@@ -10,7 +10,7 @@ extension Endpoint {
         let bytes = batch.storage.count
         flushOutbox(into: &batch, now: now)
         if now >= nextMemoryCheck { boundMemory(now: now) }
-        for peer in peerTable where peer.isDue(at: now) {
+        peerTable.forEachDue(at: now) { peer in
             skipPacketNumber(to: peer)
             let isDirect: Bool = peer.address.relayed == nil
             peer.connection.rateLimit = isDirect ? .infinity : Peer.relayRate
@@ -88,40 +88,39 @@ extension Endpoint {
         into batch: inout DatagramBatch,
         now: Instant
     ) {
-        let path: NetworkPath = peer.paths.current
-        while !keys.box.traffic.sealing.isSpent(now: now) {
-            let count = batch.entries.count
-            batch.append(to: .address(path.remote), from: path.local) { buffer in
-                let start = buffer.count
-                DataHeader.append(receiverIndex: keys.box.traffic.remoteIndex, to: &buffer)
-                let isFilled = peer.connection.build(
-                    space: keys.space,
-                    number: keys.box.traffic.sealing.counter,
-                    into: &buffer,
-                    now: now
-                )
-                guard isFilled, Self.seal(&buffer, from: start, under: keys, now: now) else {
-                    buffer.removeLast(buffer.count - start)
-                    return
-                }
-            }
-            guard batch.entries.count > count else { return }
-        }
+        let wantsRekey: Bool = Self.build(
+            from: &peer.connection,
+            space: keys.space,
+            under: &keys.box.traffic,
+            on: peer.paths.current,
+            into: &batch,
+            now: now
+        )
+        if wantsRekey { peer.invalidateTimers() }
     }
 
-    private static func seal(
-        _ buffer: inout [UInt8],
-        from start: Int,
-        under keys: PairKeys,
+    /// Appends all packets that may leave, and returns whether the keys are due for renewal.
+    private static func build(
+        from connection: inout Connection,
+        space: UInt32,
+        under keys: inout TrafficKeys,
+        on path: NetworkPath,
+        into batch: inout DatagramBatch,
         now: Instant
     ) -> Bool {
-        do {
-            _ = try keys.box.traffic.sealing.seal(from: start, in: &buffer, now: now)
-            return true
-        } catch {
-            // A spent key: the caller asked just before, so this is a key that was closed.
-            return false
+        var isSealed: Bool = true
+        while isSealed, !keys.sealing.isSpent(now: now) {
+            batch.append(to: .address(path.remote), from: path.local) { buffer in
+                let start = buffer.count
+                DataHeader.append(receiverIndex: keys.remoteIndex, to: &buffer)
+                let number: UInt64 = keys.sealing.counter
+                isSealed =
+                    connection.build(space: space, number: number, into: &buffer, now: now)
+                    && (try? keys.sealing.seal(from: start, in: &buffer, now: now)) != nil
+                if !isSealed { buffer.removeLast(buffer.count - start) }
+            }
         }
+        return keys.wantsRekey(now: now)
     }
 
     /// One packet of the endpoint's own frames, padded to a multiple of 16 if it is small.
@@ -138,7 +137,9 @@ extension Endpoint {
             Frame.padding.encode(into: &bytes)
         }
         let number = keys.box.traffic.sealing.counter
-        guard Self.seal(&bytes, from: 0, under: keys, now: now) else { return }
+        guard (try? keys.box.traffic.sealing.seal(from: 0, in: &bytes, now: now)) != nil else {
+            return
+        }
         outbox.append((path, bytes))
         // Before the pair is adopted its numbers are noted all at once.
         if keys.isConfirmed, let peer = peer(keys.peer),

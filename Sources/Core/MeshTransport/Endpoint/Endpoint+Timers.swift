@@ -23,7 +23,12 @@ extension Endpoint {
             closing.removeFirst()
             release(first.keys, now: now)
         }
-        for peer in peerTable where peer.isDue(at: now) { advance(peer, now: now) }
+        peerTable.forEachDue(at: now) { peer in
+            guard peer.maintenanceDue > now || maintain(peer, now: now) else { return }
+            peer.connection.advance(to: now)
+            probePaths(of: peer, now: now)
+            drain(peer, now: now)
+        }
     }
 
     private mutating func advanceDials(now: Instant) {
@@ -38,7 +43,8 @@ extension Endpoint {
         }
     }
 
-    private mutating func advance(_ peer: Peer, now: Instant) {
+    /// Runs the timers of a peer's keys and of its silence, and returns whether it has a connection.
+    private mutating func maintain(_ peer: Peer, now: Instant) -> Bool {
         for next in peer.unconfirmed {
             if next.established + configuration.confirmationTimeout <= now {
                 // Its initiator never answered: nothing of it is left.
@@ -50,21 +56,19 @@ extension Endpoint {
         }
         guard peer.isConnected || peer.isGated else {
             if peer.unconfirmed.isEmpty { end(peer, .lost, now: now) }
-            return
+            return false
         }
         let silence = now - peer.lastHeard
         guard silence < configuration.transport.grace else {
             sayClose(to: peer, .idle, text: "", now: now)
             mark(peer.nodeID, peer.incarnation)
             end(peer, .lost, now: now)
-            return
+            return false
         }
         if silence >= configuration.transport.idleTimeout { peer.isAway = true }
         retireKeys(of: peer, now: now)
         if wantsRenewal(peer, now: now) { renew(peer, now: now) }
-        peer.connection.advance(to: now)
-        probePaths(of: peer, now: now)
-        drain(peer, now: now)
+        return true
     }
 
     private mutating func retireKeys(of peer: Peer, now: Instant) {
@@ -148,15 +152,29 @@ extension Endpoint {
             note(keys.resend.next ?? keys.established + configuration.confirmationTimeout)
         }
         for pair in closing { note(pair.until) }
-        for peer in peerTable {
-            if peer.isDue(at: now) { peer.settle(until: deadline(of: peer, now: now)) }
-            note(peer.due)
-        }
+        note(
+            peerTable.forEachDue(at: now) { $0.due = deadline(of: $0, now: now) ?? .distantFuture }
+        )
         return earliest
     }
 
     /// When a timer of one peer's rings next.
     private func deadline(of peer: Peer, now: Instant) -> Instant? {
+        if peer.maintenanceDue <= now {
+            peer.maintenanceDue = maintenanceDeadline(of: peer, now: now) ?? .distantFuture
+        }
+        guard peer.isConnected || peer.isGated else { return peer.maintenanceDue }
+        // All that could leave has left: what is due all the same waits for a key to seal with.
+        let lanes: Instant? = peer.connection.deadline(now: now).map {
+            $0 <= now ? now + Self.stuckInterval : $0
+        }
+        return earliest(
+            peer.maintenanceDue,
+            earliest(lanes, peer.paths.deadline(peer.connection.health))
+        )
+    }
+
+    private func maintenanceDeadline(of peer: Peer, now: Instant) -> Instant? {
         var earliest: Instant?
         func note(_ instant: Instant?) {
             guard let instant else { return }
@@ -172,14 +190,11 @@ extension Endpoint {
         }
         let transport = configuration.transport
         note(peer.lastHeard + (peer.isAway ? transport.grace : transport.idleTimeout))
-        note(peer.paths.deadline(peer.connection.health))
+
         note(peer.previous.map { retirement(of: $0) })
         note(peer.current.map { $0.box.traffic.stopInstant })
         if peer.renewal == nil, roomKeys != nil { note(renewalInstant(of: peer, now: now)) }
-        // All that could leave has left: what is due all the same waits for a key to seal with.
-        note(
-            peer.connection.deadline(now: now).map { $0 <= now ? now + Self.stuckInterval : $0 }
-        )
+
         return earliest
     }
 }

@@ -153,7 +153,7 @@ package struct Endpoint: ~Copyable {
         room = secret
         roomKeys = secret.map { ModeKeys.member($0) }
         // Without a room no keys are renewed.
-        for peer in peerTable { peer.unsettle() }
+        for peer in peerTable { peer.invalidateTimers() }
         closeInvites(now: now)
     }
 

@@ -70,8 +70,8 @@ struct PathManager {
         hurry(now: now)
     }
 
-    /// When ``takeProbes(_:relays:now:)`` has work.
-    func deadline(_ health: Health) -> Instant? {
+    /// When ``takeProbes(_:relays:now:)`` has work; `mutating` only so that it is not copied.
+    mutating func deadline(_ health: Health) -> Instant? {
         let stall: Instant? = stallTime(health)
         return earliest(stall == search?.start ? search?.next : stall, nextUpgrade)
     }
