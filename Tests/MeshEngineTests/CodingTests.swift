@@ -18,8 +18,7 @@ struct CodingTests {
                 continue
             }
             #expect(body.bytes.count <= 80)
-            var reader = ByteReader(body.bytes.raw)
-            messages += try MessageBody.readRow(&reader)
+            messages += try Payloads(body.bytes, after: 0, isRow: true)
         }
         #expect(messages == small + [large] + small)
         // 100 messages of 0, 1 and 2 bytes, each behind its length.
@@ -34,8 +33,7 @@ struct CodingTests {
     )
     func badRow(bytes: [UInt8]) {
         #expect(throws: WireError.self) {
-            var reader = ByteReader(bytes.raw)
-            _ = try MessageBody.readRow(&reader)
+            _ = try Payloads(bytes, after: 0, isRow: true)
         }
     }
 

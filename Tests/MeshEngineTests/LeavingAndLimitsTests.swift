@@ -73,10 +73,15 @@ struct LeavingAndLimitsTests {
         world.passes = { _, _ in false }
         // The leave waits for this message, and the node forms a view of its own meanwhile.
         send("a", in: session, as: 80, by: world)
-        world.command(0, .submit(81, .put(key: "k", value: [1]), session: session, level: .majority))
+        world.command(
+            0,
+            .submit(81, .put(key: "k", value: [1]), session: session, level: .majority)
+        )
         world.command(0, .leaveRoom(82))
         world.run(.seconds(5))
-        #expect(world.count(0) { if case .completed(81, .failure) = $0 { true } else { false } } == 1)
+        #expect(
+            world.count(0) { if case .completed(81, .failure) = $0 { true } else { false } } == 1
+        )
         #expect(world.count(0) { if case .left(82) = $0 { true } else { false } } == 1)
     }
 

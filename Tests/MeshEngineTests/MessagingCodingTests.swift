@@ -60,7 +60,7 @@ struct MessagingCodingTests {
         case "stream.acknowledgment": return try Acknowledgment(reading: &reader)
         case "stream.batch":
             let envelope = try Envelope(reading: &reader)
-            _ = try MessageBody.readRow(&reader)
+            _ = try Payloads(bytes, after: reader.offset, isRow: true)
             return envelope
         default: return try StateMessage(decoding: bytes)
         }

@@ -47,7 +47,11 @@ extension EngineWorld {
 
     func payloads(_ index: Int) -> [[UInt8]] {
         nodes[index].events.flatMap { event in
-            if case .messaging(.received(let batch)) = event { batch.payloads } else { [[UInt8]]() }
+            if case .messaging(.received(let batch)) = event {
+                Array(batch.payloads)
+            } else {
+                [[UInt8]]()
+            }
         }
     }
 

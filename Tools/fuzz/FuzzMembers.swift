@@ -19,7 +19,7 @@ private indirect enum Sample: Codable {
 private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     var reader: ByteReader = ByteReader(bytes.raw)
     var room: RoomState = RoomState(digest: { Hash.digest(.participant, $0) })
-    switch choice % 17 {
+    switch choice % 18 {
     case 0, 1: _ = Consensus<RoomState>.fault(in: bytes.raw)
     case 2, 3:
         try room.restore(from: bytes.raw)
@@ -36,6 +36,7 @@ private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     case 13: _ = (try? DirectoryMessage(reading: bytes.raw), try ClockMessage(reading: bytes.raw))
     case 14: _ = try MessageDecoder().decode(Sample.self, from: bytes)
     case 16: _ = try Manifest(decoding: bytes)
+    case 17: _ = Array(try Payloads(bytes, after: 1, isRow: bytes.first != 0))
     default: _ = try Replica(restoring: bytes, machine: room, genesis: .zero)
     }
 }

@@ -6,12 +6,14 @@ import MeshWire
 ///
 /// Without a rule, a batch passes at the cost of one branch. Conditions spare discovery, because a beacon
 /// is only a hint and the handshake that follows it is impaired.
-package struct FaultySocket {
+package final class FaultySocket {
     package var rules: FaultRules
 
     private let port: NodePort
     private var outgoing: HeldDatagrams = HeldDatagrams()
     private var incoming: HeldDatagrams = HeldDatagrams()
+    /// Whether any datagram was ever held.
+    private var mayHold: Bool = false
 
     init(_ port: NodePort, seed: UInt64, conditions: LinkConditions) {
         self.port = port
@@ -34,10 +36,10 @@ package struct FaultySocket {
     var isImpaired: Bool { !rules.entries.isEmpty }
 
     /// When the next delayed datagram is due.
-    var deadline: Instant? { earliest(outgoing.deadline, incoming.deadline) }
+    var deadline: Instant? { mayHold ? earliest(outgoing.deadline, incoming.deadline) : nil }
 
     /// Returns whether a received datagram passes at once; otherwise it is dropped or delayed.
-    mutating func admit(
+    func admit(
         _ bytes: RawSpan,
         on path: NetworkPath,
         node: NodeID?,
@@ -53,6 +55,7 @@ package struct FaultySocket {
             now: now
         )
         guard let deliveries, deliveries != [Delivery(delay: .zero)] else { return true }
+        mayHold = true
         incoming.hold(
             bytes.copied,
             address: path.remote,
@@ -64,7 +67,7 @@ package struct FaultySocket {
     }
 
     /// Sends the datagrams of `batch` that go to addresses, as the rules allow.
-    mutating func send(_ batch: DatagramBatch, now: Instant, owner: (SocketAddress) -> NodeID?) {
+    func send(_ batch: DatagramBatch, now: Instant, owner: (SocketAddress) -> NodeID?) {
         guard isImpaired else { return port.send(batch) }
         var passed: DatagramBatch = DatagramBatch()
         for entry in batch.entries {
@@ -78,6 +81,7 @@ package struct FaultySocket {
             )
             let bytes: [UInt8] = batch.bytes(of: entry)
             if let deliveries, deliveries != [Delivery(delay: .zero)] {
+                mayHold = true
                 outgoing.hold(
                     bytes,
                     address: address,
@@ -93,7 +97,7 @@ package struct FaultySocket {
     }
 
     /// Sends the delayed datagrams that are due, and returns the received ones that are.
-    mutating func releaseDue(now: Instant) -> [HeldDatagrams.Held] {
+    func releaseDue(now: Instant) -> [HeldDatagrams.Held] {
         var due: DatagramBatch = DatagramBatch()
         while let datagram = outgoing.popDue(now: now) {
             due.append(datagram.bytes, to: .address(datagram.address), from: datagram.local)

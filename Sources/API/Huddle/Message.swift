@@ -29,22 +29,13 @@ public struct Message: Hashable, Sendable {
 
     private let origin: Sender
 
-    init(_ slice: ReadQueue.Slice, at index: Int) {
-        guard let origin = slice.annotation as? Sender else {
-            preconditionFailure("the hub annotates every batch")
-        }
-        self.origin = origin
-        from = slice.batch.header.flow.source
-        channel = slice.batch.header.flow.channel.name
-        mode = slice.batch.header.flow.channel.lane == .reliable ? .reliable : .unreliable
-        key = slice.batch.key
-        payload = slice.batch.payloads[index]
-    }
-
-    /// Another message of the same batch.
-    init(like other: Message, payload: [UInt8]) {
-        (origin, from, channel) = (other.origin, other.from, other.channel)
-        (mode, key, self.payload) = (other.mode, other.key, payload)
+    init(at index: Int, of batch: MessageBatch, from sender: Sender) {
+        origin = sender
+        from = batch.header.flow.source
+        channel = batch.header.flow.channel.name
+        mode = batch.header.flow.channel.lane == .reliable ? .reliable : .unreliable
+        key = batch.key
+        payload = batch.payloads[index]
     }
 }
 

@@ -12,7 +12,7 @@ extension Node {
     func startDriving() throws(HuddleError) {
         do {
             for (index, socket) in socket.sockets.enumerated() {
-                try watch(socket.descriptor) { $0.receiveData(from: index) }
+                try watch(socket.descriptor) { $0.receiveData(from: index, into: &$0.received) }
             }
             for (index, receiver) in (discovery?.receivers ?? []).enumerated() {
                 try watch(receiver.descriptor) { $0.receiveDiscovery(from: index) }
@@ -32,9 +32,7 @@ extension Node {
             $0.loop.spoke()
         }
         timers = [deadline, due, rescan, readers, timeouts]
-        turnHandler = loop.addTurnHandler { [weak self] in
-            self?.assumeIsolated { $0.endTurn() }
-        }
+        turnHandler = loop.addTurnHandler(loop.handler(for: self) { $0.endTurn() })
         if host != nil {
             announceAddresses(lost: [])
             rescanInterfaces()
@@ -56,25 +54,25 @@ extension Node {
     // (3) Inputs of the turn.
 
     /// Hands the datagrams that wait at a data socket to the engine, at most four batches a turn.
-    private func receiveData(from index: Int) {
+    private func receiveData(from index: Int, into batch: inout ReceiveBatch) {
         for _ in 0..<4 {
-            socket.sockets[index].receive(into: &received)
-            handleReceived(isDiscovery: false)
-            guard received.isFull else { return }
+            socket.sockets[index].receive(into: &batch)
+            handleReceived(&batch, isDiscovery: false)
+            guard batch.isFull else { return }
         }
     }
 
     private func receiveDiscovery(from index: Int) {
         guard let discovery else { return }
         discovery.receive(from: index, into: &received, now: loop.turnInstant)
-        handleReceived(isDiscovery: true)
+        handleReceived(&received, isDiscovery: true)
     }
 
-    private func handleReceived(isDiscovery: Bool) {
-        guard !received.isEmpty else { return }
-        loop.advance(to: received.instant)
+    /// The batch is `inout` only so that it is not copied.
+    private func handleReceived(_ batch: inout ReceiveBatch, isDiscovery: Bool) {
+        guard !batch.isEmpty else { return }
+        loop.advance(to: batch.instant)
         let now = loop.turnInstant
-        let batch: ReceiveBatch = received
         for datagram in batch.datagrams where host?.accepts(interface: datagram.interface) != false
         {
             let path: NetworkPath = NetworkPath(datagram.from, from: datagram.to)
@@ -137,8 +135,9 @@ extension Node {
         }
         outlets.batch.removeAll()
         deliverEvents()
+        sends.refund(engine.messaging.takeAllowance())
         loop.arm(timers[0], at: deadline)
-        loop.arm(timers[1], at: socket.deadline)
+        if let delayed = socket.deadline { loop.arm(timers[1], at: delayed) }
     }
 
     private func deliverEvents() {
@@ -174,16 +173,12 @@ extension Node {
         _ descriptor: Int32,
         _ body: @escaping @Sendable (isolated Node) -> Void
     ) throws(SystemError) {
-        let registration = try loop.register(descriptor) { [weak self] _ in
-            self?.assumeIsolated { body($0) }
-        }
-        registrations.append(registration)
+        let call: @Sendable () -> Void = loop.handler(for: self, body)
+        registrations.append(try loop.register(descriptor) { _ in call() })
     }
 
     private func timer(_ body: @escaping @Sendable (isolated Node) -> Void) -> LoopTimer {
-        loop.makeTimer { [weak self] in
-            self?.assumeIsolated { body($0) }
-        }
+        loop.makeTimer(loop.handler(for: self, body))
     }
 
     /// Returns the node that is connected at `address`, or else one that was.

@@ -70,12 +70,14 @@ extension Node {
         }
     }
 
-    private func dispatch(_ event: MessagingEvent) {
+    func dispatch(_ event: MessagingEvent) {
         switch event {
         case .received(let batch): registry[batch.header.session].receive(batch, on: self)
         case .accepted(let request), .failed(let request, _), .continued(let request),
             .finished(let request, _), .state(let request, _), .moveAnswered(let request, _):
             requests.answer(request, with: .messaging(event))
+        case .undelivered(let observer, let report, let count):
+            (observer as? FailureSink)?.log.record(report, messages: count)
         case .blocked(let stream):
             registry[stream.session].observers.backPressure.send(
                 BackPressure(participant: stream.target, channel: stream.flow.channel.name)

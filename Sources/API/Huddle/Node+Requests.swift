@@ -4,6 +4,7 @@ import MeshMessaging
 import MeshConsensus
 import MeshEngine
 import MeshSession
+import MeshTransport
 import MeshWire
 
 extension Node {
@@ -44,6 +45,7 @@ extension Node {
     }
 
     /// Sends from the caller's thread, and waits until the message reaches `stage`.
+    @inline(__always)
     nonisolated func send(
         _ message: OutboundMessage,
         until stage: Submission.Stage,
@@ -57,7 +59,7 @@ extension Node {
         let error: MessengerError? = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 (post ?? sends.post)(
-                    Submission(message: message, task: (request, stage, continuation))
+                    Submission(message: message, task: .init(request, stage, continuation))
                 )
                 // The handler may have run before the submission existed.
                 if Task.isCancelled { Task { await self.cancel(request) } }
@@ -70,16 +72,21 @@ extension Node {
 
     /// Passes the queued sends to the engine.
     func takeSends() {
-        for var submission in sends.take() {
-            let request: RequestID = submission.task?.request ?? takeRequest()
-            submission.failures =
-                submission.failures ?? registry[submission.message.session].failureSink
-            requests[request] = .send(SendTracker(submission, queue: sends))
+        for submission in sends.take() {
+            let message: OutboundMessage = submission.message
+            let sink: FailureSink? =
+                message.channel.lane == .fast
+                ? nil : submission.failures ?? registry[message.session].failureSink
+            let command: MessagingCommand
+            if submission.advance > 0 {
+                command = .post(message, Unattended(allowance: submission.advance, observer: sink))
+            } else {
+                let request: RequestID = submission.task?.request ?? takeRequest()
+                requests[request] = .send(SendTracker(submission, failures: sink))
+                command = .send(request, message)
+            }
             isDirty = true
-            engine.handle(
-                .command(.messaging(.send(request, submission.message))),
-                now: loop.turnInstant
-            )
+            engine.handle(.command(.messaging(command)), now: loop.turnInstant)
         }
     }
 
@@ -96,6 +103,7 @@ extension Node {
     func abandonAll() {
         takeSends()
         requests.abandonAll()
+        engine.messaging.abandon(dispatch)
         registry.close()
         roomUpdates.finish()
         peerChanges.finish()

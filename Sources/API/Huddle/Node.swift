@@ -44,7 +44,7 @@ public actor Node {
 
     var engine: Engine
     var outlets = Outlets()
-    var socket: FaultySocket
+    let socket: FaultySocket
     let discovery: DiscoverySockets?
     var host: HostNetwork?
     var monitor: InterfaceMonitor?

@@ -53,6 +53,8 @@ public struct NodeConfiguration: Sendable {
     package var makeDatabase: (@Sendable () -> any StateDatabase)?
     /// Whether peers are told this host's addresses, so that they can try other paths.
     package var advertisesAddresses: Bool = true
+    /// The size to request for each socket buffer, instead of the default; Linux doubles it.
+    package var socketBufferBytes: Int?
     /// The 32 bytes from which a node without a key file derives its identity; `nil` for a new one.
     package var identitySeed: [UInt8]?
     /// Adapts the engine's limits and times; for tests and experiments.

@@ -143,14 +143,16 @@ struct NodeParts: ~Copyable {
         let preferred: [UInt16] =
             configuration.port == 0 ? [previous].compactMap(\.self) + defaults : []
         let scope: DataPort.Scope = isLocal ? .loopback : .everywhere
+        var options: UDPSocket.Options = UDPSocket.Options()
+        options.bufferBytes = configuration.socketBufferBytes ?? options.bufferBytes
         do {
             var opened: DataPort?
             for number in preferred where opened == nil {
-                opened = try? DataPort(port: number, scope: scope)
+                opened = try? DataPort(port: number, scope: scope, options: options)
             }
             let port: DataPort =
                 if let opened { opened } else {
-                    try DataPort(port: configuration.port, scope: scope)
+                    try DataPort(port: configuration.port, scope: scope, options: options)
                 }
             // A disk that refuses this also refuses the room, and that failure is reported.
             if previous == nil || configuration.port != 0 { try? file?.save(port.port) }

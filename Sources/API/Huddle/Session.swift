@@ -133,6 +133,7 @@ public final class Session: Identifiable, Sendable {
     ///   - deadline: How long each is worth sending.
     ///   - priority: Their rank among what waits for the same links.
     /// - Throws: `MessengerError` of the first that was not sent or delivered.
+    @inline(__always)
     public func send(
         contentsOf payloads: [[UInt8]],
         on channel: String = "",

@@ -46,7 +46,8 @@ final class SessionHub {
     private var liveParticipation: Participation? = Participation()
     private var liveObservers: Observers? = Observers()
     private var queueIndices: [Channel: Int] = [:]
-    private var senders: [Sender] = []
+    /// Where each stream's messages go; emptied when a queue is replaced or a participant changes.
+    private var routes: [UInt64: (queue: SharedReadQueue, sender: Sender)] = [:]
     private var previousLocal: ParticipantID?
     private let scheduler: ReadScheduler
 
@@ -69,7 +70,7 @@ final class SessionHub {
         let queue = SharedReadQueue(session: id, channel: channel, scheduler: scheduler)
         if end != nil { queue.update { $0.finish() } }
         if let index {
-            queues[index].queue = queue
+            (queues[index].queue, routes) = (queue, [:])
         } else {
             queueIndices[channel] = queues.count
             queues.append((channel, queue))
@@ -78,6 +79,9 @@ final class SessionHub {
     }
 
     func receive(_ batch: MessageBatch, on node: isolated Node) {
+        if let (queue, sender) = routes[batch.stream] {
+            return queue.update { $0.append(batch, annotation: sender) }
+        }
         let channel: Channel = batch.header.flow.channel
         // Fast messages hold no credit, so the number of unread fast channels needs its own limit.
         if channel.lane == .fast, queues.count >= ReadQueue.unclaimedTopics,
@@ -88,16 +92,13 @@ final class SessionHub {
                 return unread[0].queue.update { $0.drop(batch) }
             }
         }
-        var sender: Sender? = senders.first { $0.participant.participantID == batch.sender.id }
-        if sender == nil {
-            senders.append(Sender(node.participant(batch.sender)))
-            sender = senders.last
-        }
-        queue(channel).update { $0.append(batch, annotation: sender) }
+        if routes.count >= FlowControl.channelsPerSession { routes = [:] }
+        routes[batch.stream] = (queue(channel), Sender(node.participant(batch.sender)))
+        receive(batch, on: node)
     }
 
     func publish(_ change: @autoclosure () -> ParticipantChange) {
-        senders = []
+        routes = [:]
         observers.participants.send(change())
     }
 

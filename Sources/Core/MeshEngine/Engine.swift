@@ -264,7 +264,8 @@ package struct Engine: ~Copyable {
 
     /// The pair with `nodeID`, if one is up.
     func link(_ nodeID: NodeID) -> Link? {
-        links.first { $0.process.nodeID == nodeID }
+        let index: Int = links.partitionPoint { !($0.process.nodeID < nodeID) }
+        return index < links.count && links[index].process.nodeID == nodeID ? links[index] : nil
     }
 }
 

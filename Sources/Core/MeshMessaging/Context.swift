@@ -7,14 +7,18 @@ final class Context {
     var now: Instant = .zero
     /// The longest round-trip timeout to a peer; timers that wait for peers add it.
     var roundTrip: Duration = .zero
-    var roster: Roster = Roster()
+    let roster: Roster = Roster()
     var events: [MessagingEvent] = []
     var submissions: [Messaging.Submission] = []
+    /// The allowance of the posted sends that were accepted since the driver last asked.
+    var allowance: Int = 0
+    /// The peers with acknowledgments to send.
+    var unflushed: [Peer] = []
     var statistics: MessagingStatistics = MessagingStatistics()
 }
 
 /// Who is in each session, and who left within the grace period.
-struct Roster {
+final class Roster {
     private struct Departure {
         let session: SessionID
         let participant: Participant
@@ -23,18 +27,20 @@ struct Roster {
     }
 
     private(set) var room: RoomState?
-    private var process: ProcessID?
+    /// The participants of each session, and the local one; a send need not copy the room for them.
+    private var sessions:
+        InPlaceArray<(id: SessionID, participants: [Participant], local: Participant?)> = []
     private var departures: Queue<Departure> = Queue()
     private static let departureLimit: Int = 1024
 
     var deadline: Instant? { departures.first?.expiry }
 
     func participants(of session: SessionID) -> [Participant] {
-        room?.participants(of: session) ?? []
+        index(of: session).map { sessions[$0].participants } ?? []
     }
 
     func local(in session: SessionID) -> Participant? {
-        participants(of: session).first { $0.process == process }
+        index(of: session).flatMap { sessions[$0].local }
     }
 
     func contains(_ id: ParticipantID, in session: SessionID) -> Bool {
@@ -54,8 +60,7 @@ struct Roster {
         departure(of: id, from: session) != nil
     }
 
-    mutating func update(_ new: RoomState?, changes: [RoomEvent], process: ProcessID, now: Instant)
-    {
+    func update(_ new: RoomState?, changes: [RoomEvent], process: ProcessID, now: Instant) {
         for change in changes {
             switch change {
             case .participantLeft(let session, let participant, _):
@@ -70,14 +75,16 @@ struct Roster {
             }
         }
         room = new
-        self.process = process
+        sessions = InPlaceArray(
+            (new?.sessions ?? []).map { ($0.id, $0.participants, $0.participant(of: process)) }
+        )
     }
 
-    mutating func expire(now: Instant) {
+    func expire(now: Instant) {
         while let deadline, deadline <= now { departures.popFirst() }
     }
 
-    private mutating func record(
+    private func record(
         _ participant: Participant,
         _ session: SessionID,
         wasRemoved: Bool,
@@ -94,8 +101,12 @@ struct Roster {
         if departures.count > Self.departureLimit { departures.popFirst() }
     }
 
+    private func index(of session: SessionID) -> Int? {
+        sessions.indices.first { sessions[$0].id == session }
+    }
+
     private func departure(of id: ParticipantID, from session: SessionID) -> Departure? {
-        (0..<departures.count).reversed().lazy.compactMap { departures[$0] }
+        (0..<departures.count).reversed().lazy.compactMap { self.departures[$0] }
             .first { $0.participant.id == id && $0.session == session }
     }
 }

@@ -5,6 +5,8 @@ package import MeshWire
 package enum MessagingCommand: Sendable {
     /// Answered by `finished`, which `accepted`, `failed` and `continued` may precede.
     case send(RequestID, OutboundMessage)
+    /// A send that is answered only if it fails, by `undelivered`.
+    case post(OutboundMessage, Unattended)
     /// Withdraws a send, a state request or a proposal; only a send is still answered.
     case cancel(RequestID)
     /// Returns credit for the messages that readers have consumed.
@@ -31,7 +33,9 @@ package enum MessagingEvent: Sendable {
     indirect case failed(RequestID, SendReport.Failure)
     /// Some recipients have the message, and only unresponsive ones remain.
     case continued(RequestID)
-    case finished(RequestID, SendReport)
+    indirect case finished(RequestID, SendReport)
+    /// A posted send was refused, or this many of its messages failed for one recipient.
+    indirect case undelivered(observer: any AnyObject & Sendable, SendReport, messages: Int)
     /// A stream has waited for credit for a second.
     indirect case blocked(StreamHeader)
     /// A participant published a value, or left if `value` is `nil`.

@@ -20,7 +20,10 @@ package final class LatestValues {
 
     func publish(_ value: [UInt8], name: String, request: RequestID) {
         guard own[name] != nil || own.count < Self.nameLimit else {
-            port.outbox.refuse(request, .tooManyChannels(limit: Self.nameLimit))
+            Send.Owner.request(request).refuse(
+                .tooManyChannels(limit: Self.nameLimit),
+                in: port.context
+            )
             return
         }
         own[name] = value
@@ -66,6 +69,6 @@ package final class LatestValues {
         message.recipients = recipients
         message.key = 1
         message.latest = true
-        port.outbox.send(message, request: request)
+        port.outbox.send(message, for: request.map { .request($0) } ?? .none)
     }
 }

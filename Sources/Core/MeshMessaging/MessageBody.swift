@@ -1,4 +1,4 @@
-package import MeshWire
+import MeshWire
 
 /// What one message of a pair carries: one of the application's, or a row of small ones.
 ///
@@ -41,15 +41,5 @@ package struct MessageBody: Hashable, Sendable {
         for message in row { writer.writeBlob(message) }
         bytes = writer.bytes
         count = row.count
-    }
-
-    /// Reads the messages of a row, at least one.
-    package static func readRow(_ reader: inout ByteReader) throws(WireError) -> [[UInt8]] {
-        var messages: [[UInt8]] = []
-        repeat {
-            guard messages.count < rowLimit else { throw .trailing(at: reader.offset) }
-            messages.append(try reader.readBlob(limit: reader.remaining))
-        } while reader.remaining > 0
-        return messages
     }
 }

@@ -41,14 +41,28 @@ package struct OutboundMessage: Sendable {
     }
 }
 
+/// What the driver attaches to a send that nobody waits for.
+package struct Unattended: Sendable {
+    /// Added to ``Messaging/takeAllowance()`` when the send is accepted.
+    let allowance: Int
+    /// Returned with each failure, and retained until the send is over.
+    let observer: (any AnyObject & Sendable)?
+
+    package init(allowance: Int, observer: (any AnyObject & Sendable)?) {
+        self.allowance = allowance
+        self.observer = observer
+    }
+}
+
 /// One or more admitted messages, with the identity of their sender.
 package final class MessageBatch: Sendable {
     package let header: StreamHeader
     package let sender: Participant
     package let envelope: Envelope
     package let key: UInt64
-    package let payloads: [[UInt8]]
-    let stream: UInt64
+    package let payloads: Payloads
+    /// Identifies the stream, and with it the header and the sender.
+    package let stream: UInt64
     package let cost: Int
 
     init(_ entry: IncomingStream.Entry, on stream: IncomingStream, from sender: Participant) {

@@ -79,11 +79,10 @@ package final class Messaging {
         outbox.advance(endpoint: &endpoint)
         if hasProtocolWork { advanceProtocols() }
         if inbox.acknowledge() {
-            for peer in outbox.peers { peer.flush(endpoint: &endpoint, now: now) }
+            context.unflushed.removeAll { $0.flush(endpoint: &endpoint, now: now) }
         }
         outbox.transmit(endpoint: &endpoint)
-        defer { context.submissions = [] }
-        return context.submissions
+        return exchange(&context.submissions, with: [])
     }
 
     // MARK: From the application
@@ -92,13 +91,9 @@ package final class Messaging {
         context.now = now
         switch command {
         case .send(let request, let message):
-            let send: Send? = outbox.send(message, request: request) {
-                endpoint.datagramBytes(to: $0)
-            }
-            if let send, message.recipients == .all, let own = participation(message.session) {
-                own.transfer.noteConsumed(send.sequences, of: message.flow(from: own.port.local))
-            }
-            return
+            return send(message, for: .request(request), endpoint: &endpoint)
+        case .post(let message, let unattended):
+            return send(message, for: .unattended(unattended), endpoint: &endpoint)
         case .report(let report): return apply(report)
         case .cancel(let request):
             outbox.fail(.cancelled, endpoint: &endpoint) { $0.request == request }
@@ -127,6 +122,24 @@ package final class Messaging {
             participation(session)?.arbitration.decide(move, with: command, request: request)
         }
         hasProtocolWork = true
+    }
+
+    /// Returns the allowance of the posted sends that were accepted since the last call.
+    package func takeAllowance() -> Int { exchange(&context.allowance, with: 0) }
+
+    /// Reports the unfinished posted sends as `undelivered`, because the driver stops.
+    package func abandon(_ report: (MessagingEvent) -> Void) {
+        for stream in outbox.streams {
+            for delivery in stream.deliveries { delivery.send.abandon() }
+        }
+        drainEvents { if case .undelivered = $0 { report($0) } }
+    }
+
+    private func send(_ message: OutboundMessage, for owner: Send.Owner, endpoint: inout Endpoint) {
+        let send: Send? = outbox.send(message, for: owner) { endpoint.datagramBytes(to: $0) }
+        if let send, case .all = message.recipients, let own = participation(message.session) {
+            own.transfer.noteConsumed(send.sequences, of: message.flow(from: own.port.local))
+        }
     }
 
     private func apply(_ report: ReadReport) {
@@ -211,7 +224,7 @@ package final class Messaging {
         now: Instant
     ) {
         context.now = now
-        if isResumed, let peer = peer(process.nodeID) {
+        if isResumed, let peer = outbox.peer(process.nodeID) {
             peer.isSilent = false
         } else {
             disconnected(process.nodeID, reason: .peerLost, endpoint: &endpoint)
@@ -225,7 +238,7 @@ package final class Messaging {
     }
 
     package func disconnected(_ node: NodeID, reason: SendFailure, endpoint: inout Endpoint) {
-        guard let peer = peer(node) else { return }
+        guard let peer = outbox.peer(node) else { return }
         outbox.disconnect(peer, reason: reason, endpoint: &endpoint)
         // order: closing a stream emits nothing
         for stream in peer.incoming.values { inbox.close(stream) }
@@ -237,7 +250,7 @@ package final class Messaging {
         endpoint: inout Endpoint,
         now: Instant
     ) {
-        guard let peer = peer(node) else { return }
+        guard let peer = outbox.peer(node) else { return }
         context.now = now
         switch event {
         case .received(let message):
@@ -323,8 +336,6 @@ package final class Messaging {
     private func participation(_ session: SessionID) -> Participation? {
         participations.first { $0.port.session == session }
     }
-
-    private func peer(_ node: NodeID) -> Peer? { outbox.peers.first { $0.process.nodeID == node } }
 }
 
 extension RoomEvent {

@@ -20,15 +20,15 @@ final class Peer {
         controlChannel = channel
     }
 
-    func enqueue(_ acknowledgment: Acknowledgment) {
+    func enqueue(_ acknowledgment: Acknowledgment, in context: Context) {
+        if acknowledgments.bytes.isEmpty { context.unflushed.append(self) }
         // Only a peer that keeps sending without ever receiving can reach this limit.
         guard acknowledgments.bytes.count < FlowControl.maximumWindow else { return }
         acknowledgment.encode(into: &acknowledgments)
     }
 
-    /// Sends the queued acknowledgments, or keeps them if the transport is full.
-    func flush(endpoint: inout Endpoint, now: Instant) {
-        guard !acknowledgments.bytes.isEmpty else { return }
+    /// Sends the queued acknowledgments, or keeps them and returns `false` if the transport is full.
+    func flush(endpoint: inout Endpoint, now: Instant) -> Bool {
         let token: SendToken? = try? endpoint.send(
             acknowledgments.bytes,
             on: controlChannel,
@@ -37,5 +37,6 @@ final class Peer {
             now: now
         )
         if token != nil { acknowledgments = ByteWriter() }
+        return token != nil
     }
 }

@@ -15,6 +15,23 @@ extension EventLoop: TaskExecutor {
     }
 }
 
+extension EventLoop {
+    /// Wraps `body` as a handler of this loop; `actor` must have the loop as its executor, and is held weakly.
+    ///
+    /// The cast is that of `assumeIsolated`, made once instead of with two checks and an allocation per call.
+    /// It is safe because the loop calls its handlers on its own thread only.
+    package func handler<Owner: Actor>(
+        for actor: Owner,
+        _ body: @escaping @Sendable (isolated Owner) -> Void
+    ) -> @Sendable () -> Void {
+        typealias Call = @Sendable (Owner) -> Void
+        let call: Call = unsafe unsafeBitCast(body, to: Call.self)
+        return { [weak actor] in
+            if let actor { call(actor) }
+        }
+    }
+}
+
 /// The loop as its actors see it.
 ///
 /// It is another object than the one that tasks prefer, so that each job says whose it is. A task's runs outside

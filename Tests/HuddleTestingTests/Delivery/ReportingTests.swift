@@ -36,6 +36,19 @@ import Testing
         #expect(await room.recipient.host.node.messageStatistics.refused == 3)
     }
 
+    @Test("an accepted send that is unfinished when its node ends is reported") func abandoned()
+        async throws
+    {
+        let room = try await DeliveryFixture(.session)
+        let failures = await room.sender.session.deliveryFailures
+        try room.setLink("down", from: room.sender, to: room.recipient)
+        try await room.sender.start { await $0.post(1) }
+        await room.simulation.advance(by: .milliseconds(100))
+        await room.sender.host.crash()
+        let reported = try await room.recipient.host.run { await failures.reduce([]) { $0 + [$1] } }
+        #expect(reported == [.sessionInvalidated])
+    }
+
     @Test("a message names a sender that has left the room") func sender() async throws {
         let room = try await DeliveryFixture(.session)
         try await room.sender.start {

@@ -13,17 +13,28 @@ struct Submission: Sendable {
         case accepted, continued, finished
     }
 
+    /// A class, because a continuation would make every copy of a submission slow.
+    final class WaitingTask: Sendable {
+        let request: RequestID
+        let stage: Stage
+        let continuation: CheckedContinuation<MessengerError?, Never>
+
+        init(
+            _ request: RequestID,
+            _ stage: Stage,
+            _ continuation: CheckedContinuation<MessengerError?, Never>
+        ) {
+            (self.request, self.stage, self.continuation) = (request, stage, continuation)
+        }
+    }
+
     var message: OutboundMessage
-    var task:
-        (
-            request: RequestID, stage: Stage,
-            continuation: CheckedContinuation<MessengerError?, Never>
-        )?
+    var task: WaitingTask?
     /// Either empty, or one handler for each payload.
     var completions: [Completion] = []
     /// Where failures go if nobody is waiting; `nil` selects the session's.
     var failures: FailureSink?
-    /// The part of the queue's allowance that the submission uses until it is accepted.
+    /// The allowance that a send without a task or handlers uses until it is accepted.
     var advance: Int = 0
 
     /// Appends the payloads of a send that no task awaits, if both can be one request.

@@ -8,6 +8,11 @@ final class FailureLog: Sendable {
     /// The failures that nobody was waiting for.
     let broadcast: Broadcast<MessengerError> = Broadcast(capacity: 256, keepsBacklog: true)
     let count: Atomic<UInt64> = Atomic(0)
+
+    func record(_ report: SendReport, messages: Int) {
+        count.add(UInt64(messages), ordering: .relaxed)
+        if let error = report.error(lane: .reliable) { broadcast.send(error) }
+    }
 }
 
 /// Keeps a log open until its owner and all pending sends have released it.
@@ -22,14 +27,14 @@ final class FailureSink: Sendable {
 /// Routes the outcome of one send to its task, its completion handlers, or `deliveryFailures`.
 final class SendTracker {
     private var submission: Submission
-    private let queue: SendQueue
+
     private let messageCount: Int
     private var unreported: SendReport = SendReport()
     private var isAccepted: Bool = false
 
-    init(_ submission: Submission, queue: SendQueue) {
+    init(_ submission: Submission, failures: FailureSink?) {
         self.submission = submission
-        self.queue = queue
+        self.submission.failures = failures
         messageCount = submission.message.payloads.count
         self.submission.message.payloads = []
     }
@@ -42,7 +47,7 @@ final class SendTracker {
     func handle(_ event: MessagingEvent?) -> Bool {
         switch event {
         case .accepted:
-            accept()
+            isAccepted = true
             if submission.task?.stage == .accepted { submission.complete { _ in nil } }
         case .continued:
             if submission.task?.stage == .continued { submission.complete { _ in nil } }
@@ -65,13 +70,7 @@ final class SendTracker {
         return withdraws
     }
 
-    private func accept() {
-        if !isAccepted, submission.advance > 0 { queue.refund(submission.advance) }
-        isAccepted = true
-    }
-
     private func finish(_ report: SendReport) -> Bool {
-        accept()
         unreported.refusal = report.refusal
         publishFailures()
         let lane: Lane = submission.message.channel.lane
@@ -80,11 +79,8 @@ final class SendTracker {
     }
 
     private func publishFailures() {
-        guard !isAwaited, submission.message.channel.lane == .reliable,
-            let error = unreported.error(lane: .reliable)
-        else { return }
-        unreported = SendReport()
-        submission.failures?.log.broadcast.send(error)
+        guard !isAwaited else { return }
+        submission.failures?.log.record(exchange(&unreported, with: SendReport()), messages: 0)
     }
 }
 

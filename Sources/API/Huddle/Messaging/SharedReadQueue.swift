@@ -9,8 +9,7 @@ import Synchronization
 final class SharedReadQueue: @unchecked Sendable {
     private let lock: Mutex<Void> = Mutex(())
     private let queue: ReadQueue
-    private var waiters:
-        [(reader: ReadQueue.Reader, continuation: CheckedContinuation<Bool, Never>)] = []
+    private var waiters: [(reader: ReadQueue.Reader, continuation: Wakeup)] = []
     private var isScheduled: Bool = false
     private weak var scheduler: ReadScheduler?
 
@@ -22,21 +21,34 @@ final class SharedReadQueue: @unchecked Sendable {
     /// Runs `body` under the lock, then wakes the readers and the node as needed.
     @inline(__always)
     func update<Value: Sendable>(_ body: (ReadQueue) -> Value) -> Value {
-        var woken: [CheckedContinuation<Bool, Never>] = []
+        var woken: (reader: Wakeup, isLast: Bool)?
+        let value: Value = read { queue in
+            defer { woken = takeWaiter() }
+            return body(queue)
+        }
+        while let (reader, isLast) = woken {
+            reader.resume(returning: true)
+            woken = isLast ? nil : lock.withLock { _ in takeWaiter() }
+        }
+        return value
+    }
+
+    /// Runs `body`, which adds no messages, under the lock, and wakes the node if needed.
+    @inline(__always)
+    private func read<Value: Sendable>(_ body: (ReadQueue) -> Value) -> Value {
         var needsPoll: Bool = false
         let value: Value = lock.withLock { _ in
             let value: Value = body(queue)
-            while let index = waiters.firstIndex(where: {
-                queue.isFinished || $0.reader.hasMessages
-            }) {
-                woken.append(waiters.remove(at: index).continuation)
-            }
             if !isScheduled, queue.needsPoll { (isScheduled, needsPoll) = (true, true) }
             return value
         }
-        for continuation in woken { continuation.resume(returning: true) }
         if needsPoll { scheduler?.schedule(self) }
         return value
+    }
+
+    private func takeWaiter() -> (reader: Wakeup, isLast: Bool)? {
+        waiters.firstIndex { queue.isFinished || $0.reader.hasMessages }
+            .map { (waiters.remove(at: $0).continuation, waiters.isEmpty) }
     }
 
     func poll(now: Instant) -> (report: ReadReport?, deadline: Instant?) {
@@ -53,9 +65,8 @@ final class SharedReadQueue: @unchecked Sendable {
     private final class Subscription: ElementSource, @unchecked Sendable {
         private let shared: SharedReadQueue
         private let reader: ReadQueue.Reader
-        /// A message of the reader's current batch, as a template for the others, and their payloads.
-        private var template: Message?
-        private var payloads: [[UInt8]] = []
+        /// The batch that the reader took from last.
+        private var current: (batch: MessageBatch, sender: Sender)?
 
         init(_ shared: SharedReadQueue, _ reader: ReadQueue.Reader) {
             self.shared = shared
@@ -67,18 +78,23 @@ final class SharedReadQueue: @unchecked Sendable {
         func pop() -> Message? {
             // A cancelled reader must leave its messages to the reader that replaces it.
             guard !Task.isCancelled else { return nil }
-            let next: Message? = shared.lock.withLock { _ in
-                guard let index = reader.takeFromSameBatch() else { return nil }
-                return template.map { Message(like: $0, payload: payloads[index]) }
+            var index: Int?
+            var source: (batch: MessageBatch, sender: Sender)? = shared.lock.withLock { _ in
+                index = reader.takeFromSameBatch()
+                return index == nil ? nil : current
             }
-            return next
-                ?? shared.update { queue in
+            if source == nil {
+                source = shared.read { queue in
                     queue.consume(reader)
                     let slice: ReadQueue.Slice? = queue.take(for: reader, limit: 1)
-                    template = slice.map { Message($0, at: $0.indices.lowerBound) }
-                    payloads = slice?.batch.payloads ?? []
-                    return template
+                    (current, index) = (
+                        slice.map { ($0.batch, $0.sender) }, slice?.indices.lowerBound
+                    )
+                    return current
                 }
+            }
+            guard let source, let index else { return nil }
+            return Message(at: index, of: source.batch, from: source.sender)
         }
 
         func popRest() -> [Message] {
@@ -86,28 +102,30 @@ final class SharedReadQueue: @unchecked Sendable {
             var bytes: Int = 0
             // A batch holds credit until the next call, so it takes only part of the window.
             while bytes < FlowControl.initialWindow,
-                let slice = shared.update({ $0.take(for: reader) })
+                let slice = shared.read({ $0.take(for: reader) })
             {
-                let first = Message(slice, at: slice.indices.lowerBound)
-                messages += slice.batch.payloads[slice.indices].map {
-                    Message(like: first, payload: $0)
+                let sender: Sender = slice.sender
+                messages += slice.indices.lazy.map {
+                    Message(at: $0, of: slice.batch, from: sender)
                 }
                 bytes += slice.batch.cost
             }
             return messages
         }
 
-        func suspend(_ continuation: CheckedContinuation<Bool, Never>) {
-            let isOver: Bool = shared.update { queue in
-                if Task.isCancelled || queue.isFinished && !reader.hasMessages { return true }
+        func suspend(_ continuation: Wakeup) {
+            let answer: Bool? = shared.lock.withLock { _ in
+                if Task.isCancelled { return false }
+                if reader.hasMessages { return true }
+                if shared.queue.isFinished { return false }
                 shared.waiters.append((reader, continuation))
-                return false
+                return nil
             }
-            if isOver { continuation.resume(returning: false) }
+            if let answer { continuation.resume(returning: answer) }
         }
 
         func interrupt() {
-            let woken: [CheckedContinuation<Bool, Never>] = shared.update { _ in
+            let woken: [Wakeup] = shared.update { _ in
                 defer { shared.waiters = [] }
                 return shared.waiters.map(\.continuation)
             }
@@ -115,6 +133,15 @@ final class SharedReadQueue: @unchecked Sendable {
         }
 
         func endIteration() { shared.update { $0.consume(reader) } }
+    }
+}
+
+extension ReadQueue.Slice {
+    fileprivate var sender: Sender {
+        guard let sender = annotation as? Sender else {
+            preconditionFailure("the hub annotates every batch")
+        }
+        return sender
     }
 }
 

@@ -10,7 +10,7 @@ package final class Mailbox<Element: Sendable>: Sendable {
 
     private struct State {
         var queue: Queue<Element> = Queue()
-        var waiters: [CheckedContinuation<Bool, Never>] = []
+        var waiters: [Wakeup] = []
         var isFinished: Bool = false
         var isAbandoned: Bool = false
         /// Whether the consumer is still handling the element that it took last.
@@ -92,7 +92,7 @@ package final class Mailbox<Element: Sendable>: Sendable {
 
         func popRest() -> [Element] { mailbox.update { $0.queue.removeAll { _ in true } } }
 
-        func suspend(_ continuation: CheckedContinuation<Bool, Never>) {
+        func suspend(_ continuation: Wakeup) {
             let answer: Bool? = mailbox.update { state in
                 guard state.queue.isEmpty, !state.isFinished, !Task.isCancelled else {
                     return !state.queue.isEmpty

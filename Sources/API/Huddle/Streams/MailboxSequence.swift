@@ -8,7 +8,7 @@ protocol ElementSource<Element>: AnyObject, Sendable {
     /// Returns more of the available elements, to go with the one just popped.
     func popRest() -> [Element]
     /// Resumes with `true` when `pop` is worth retrying, and with `false` at the end or if cancelled.
-    func suspend(_ continuation: CheckedContinuation<Bool, Never>)
+    func suspend(_ continuation: Wakeup)
     /// Resumes the suspended consumers.
     func interrupt()
     /// Counts the elements already returned as consumed.
@@ -67,7 +67,7 @@ final class Iteration<Element: Sendable> {
     @usableFromInline
     func wait(isolation: isolated (any Actor)?) async -> Bool {
         await withTaskCancellationHandler {
-            await withCheckedContinuation(isolation: isolation) { source.suspend($0) }
+            await Wakeup.wait(isolation: isolation) { source.suspend($0) }
         } onCancel: { [source] in
             source.interrupt()
         }

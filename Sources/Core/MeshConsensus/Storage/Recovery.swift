@@ -66,7 +66,9 @@ extension ConsensusCore {
 
     /// Ends the wait for a promised view, if a beacon shows that it was formed without this process.
     mutating func noteExclusion(from epoch: Epoch) {
-        guard recovery != nil, epoch.proposer == promised.proposer, epoch >= promised else { return }
+        guard recovery != nil, epoch.proposer == promised.proposer, epoch >= promised else {
+            return
+        }
         promisedAt = now - .seconds(60)
     }
 

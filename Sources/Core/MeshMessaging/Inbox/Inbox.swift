@@ -165,13 +165,7 @@ final class Inbox {
     }
 
     private func index(of id: UInt64) -> Int? {
-        var range: Range<Int> = streams.indices
-        while !range.isEmpty {
-            let middle: Int = range.lowerBound + range.count / 2
-            if streams[middle].id == id { return middle }
-            range =
-                streams[middle].id < id ? middle + 1..<range.upperBound : range.lowerBound..<middle
-        }
-        return nil
+        let index: Int = streams.partitionPoint { $0.id >= id }
+        return index < streams.count && streams[index].id == id ? index : nil
     }
 }

@@ -7,18 +7,19 @@ final class IncomingStream {
     struct Entry {
         let envelope: Envelope
         let key: UInt64
-        let payloads: [[UInt8]]
+        let payloads: Payloads
         let cost: Int
 
         init(_ message: ReceivedMessage) throws(WireError) {
             var reader = ByteReader(message.bytes.raw)
             envelope = try Envelope(reading: &reader)
             key = message.key
-            let bytes: Int = reader.remaining
-            payloads =
-                envelope.flags.contains(.multiple)
-                ? try MessageBody.readRow(&reader) : [try reader.readBytes(bytes)]
-            cost = FlowControl.cost(bytes: bytes, messages: payloads.count)
+            payloads = try Payloads(
+                message.bytes,
+                after: reader.offset,
+                isRow: envelope.flags.contains(.multiple)
+            )
+            cost = FlowControl.cost(bytes: reader.remaining, messages: payloads.count)
         }
     }
 
@@ -109,7 +110,8 @@ final class IncomingStream {
 
     func send(_ kind: Acknowledgment.Kind, _ sequence: UInt64, credit: Int = 0) {
         peer?.enqueue(
-            Acknowledgment(stream: number, kind: kind, sequence: sequence, credit: credit)
+            Acknowledgment(stream: number, kind: kind, sequence: sequence, credit: credit),
+            in: context
         )
     }
 

@@ -4,16 +4,24 @@ import MeshWire
 
 /// Splits sends into batches, queues them on one stream per recipient, and runs the streams' timers.
 final class Outbox {
+    /// The numbering of one flow, and its stream to each recipient.
+    private final class Route {
+        let flow: Flow
+        var sequence: UInt64
+        var targets: [ParticipantID: OutgoingStream] = [:]
+
+        init(_ flow: Flow, after sequence: UInt64) { (self.flow, self.sequence) = (flow, sequence) }
+    }
+
     /// The serial number of the newest batch.
     private(set) var serial: UInt64 = 0
     private(set) var streams: [OutgoingStream] = []
-    /// The connected peers, ordered by the time they connected.
-    private(set) var peers: [Peer] = []
 
     private let context: Context
-    private var streamsByHeader: [StreamHeader: OutgoingStream] = [:]
-    private var lastSequences: [Flow: UInt64] = [:]
-    private var lastUsed: OutgoingStream?
+    /// The connected peers, sorted by identity.
+    private var peers: [Peer] = []
+    private var routes: [Flow: Route] = [:]
+    private var lastRoute: Route?
     private var scheduled: [OutgoingStream] = []
     private var checkDue: Instant?
     private var expiryDue: Instant?
@@ -35,42 +43,45 @@ final class Outbox {
     @discardableResult
     func send(
         _ message: OutboundMessage,
-        request: RequestID?,
+        for owner: Send.Owner,
         datagramBytes: (NodeID) -> Int? = { _ in nil }
     ) -> Send? {
         assert(!message.payloads.isEmpty && message.channel.name.utf8.count <= Channel.nameLimit)
         guard let source = context.roster.local(in: message.session)?.id else {
-            return refuse(request, .notActive)
+            owner.refuse(.notActive, in: context)
+            return nil
         }
         if let large = message.payloads.first(where: { $0.count > OutboundMessage.byteLimit }) {
-            return refuse(request, .tooLarge(size: large.count, limit: OutboundMessage.byteLimit))
+            owner.refuse(
+                .tooLarge(size: large.count, limit: OutboundMessage.byteLimit),
+                in: context
+            )
+            return nil
         }
-        var recipients: [Participant] = context.roster.participants(of: message.session).filter {
-            $0.id != source
-        }
+        var recipients: [Participant] = context.roster.participants(of: message.session)
         var absent: [ParticipantID] = []
         if case .only(let chosen) = message.recipients {
-            recipients.removeAll { !chosen.contains($0.id) }
-            absent = chosen.filter { !context.roster.contains($0, in: message.session) }
+            recipients = recipients.filter { chosen.contains($0.id) || $0.id == source }
+            absent = chosen.filter { id in !recipients.contains { $0.id == id } }
         }
         var packetBytes: Int = Limits.datagramFloorBytes
         if message.payloads.count > 1, message.channel.lane == .reliable {
             packetBytes =
-                recipients.map { datagramBytes($0.process.nodeID) ?? packetBytes }.min()
-                ?? packetBytes
+                recipients.filter { $0.id != source }
+                .map { datagramBytes($0.process.nodeID) ?? packetBytes }.min() ?? packetBytes
         }
-        let flow: Flow = message.flow(from: source)
+        let route: Route = route(of: message.flow(from: source))
         let send = Send(
             message,
-            request: request,
-            parts: parts(of: message, in: flow, limit: packetBytes - Self.overhead),
-            recipients: recipients.count + absent.count,
+            for: owner,
+            parts: parts(of: message, on: route, limit: packetBytes - Self.overhead),
+            recipients: recipients.count - 1 + absent.count,
             context: context
         )
         for id in absent { Delivery(send, to: id).finish(.notActive) }
-        for recipient in recipients {
-            let header = StreamHeader(session: message.session, target: recipient.id, flow: flow)
-            let stream: OutgoingStream = stream(header, to: recipient.process)
+        for recipient in recipients where recipient.id != source {
+            let stream: OutgoingStream =
+                route.targets[recipient.id] ?? open(route, to: recipient, in: message.session)
             stream.enqueue(Delivery(send, to: recipient.id), isAway: !recipient.isPresent)
             schedule(stream)
         }
@@ -97,13 +108,7 @@ final class Outbox {
         message.priority = priority
         // A snapshot may take any time to transfer; small messages must not accumulate.
         if priority == .high { message.expires = Limits.grace }
-        return send(message, request: nil)
-    }
-
-    @discardableResult
-    func refuse(_ request: RequestID?, _ reason: SendFailure) -> Send? {
-        if let request { context.events.append(.finished(request, SendReport(refusal: reason))) }
-        return nil
+        return send(message, for: .none)
     }
 
     func fail(_ reason: SendFailure, endpoint: inout Endpoint, where isSelected: (Send) -> Bool) {
@@ -118,8 +123,13 @@ final class Outbox {
         stream.isScheduled = true
     }
 
+    func peer(_ node: NodeID) -> Peer? {
+        let index: Int = position(of: node)
+        return index < peers.count && peers[index].process.nodeID == node ? peers[index] : nil
+    }
+
     func connect(_ peer: Peer) {
-        peers.append(peer)
+        peers.insert(peer, at: position(of: peer.process.nodeID))
         for stream in streams where stream.process == peer.process {
             stream.peer = peer
             schedule(stream)
@@ -128,6 +138,7 @@ final class Outbox {
 
     func disconnect(_ peer: Peer, reason: SendFailure, endpoint: inout Endpoint) {
         peers.removeAll { $0 === peer }
+        context.unflushed.removeAll { $0 === peer }
         for stream in streams where stream.peer === peer {
             stream.peer = nil
             stream.reset(reason, endpoint: &endpoint)
@@ -136,7 +147,6 @@ final class Outbox {
 
     /// Runs the timeouts, and removes the idle streams whose sender or recipient has left.
     func review(endpoint: inout Endpoint) {
-        lastUsed = nil
         streams.removeAll { stream in
             let header: StreamHeader = stream.header
             if !stream.isIdle { stream.checkProgress(endpoint: &endpoint) }
@@ -146,8 +156,12 @@ final class Outbox {
                     && context.roster.contains(header.flow.source, in: header.session)
             guard !isNeeded else { return false }
             stream.reset(.left, endpoint: &endpoint)
-            streamsByHeader[header] = nil
+            routes[header.flow]?.targets[header.target] = nil
             return true
+        }
+        if routes.count > FlowControl.channelsPerSession {
+            // order: filtering does not depend on it
+            (routes, lastRoute) = (routes.filter { !$0.value.targets.isEmpty }, nil)
         }
         checkDue = streams.allSatisfy(\.isIdle) ? nil : context.now + Self.checkInterval
     }
@@ -175,39 +189,53 @@ final class Outbox {
         scheduled.removeAll(keepingCapacity: true)
     }
 
-    private func parts(of message: OutboundMessage, in flow: Flow, limit: Int) -> [Send.Part] {
-        let bodies: [MessageBody] = MessageBody.gather(message.payloads, upTo: limit)
-        if lastSequences.count > FlowControl.channelsPerSession { lastSequences = [:] }
-        // No sequence exceeds the serial number, so a forgotten flow resumes without reusing one.
-        let previous: UInt64 = lastSequences[flow] ?? serial
-        lastSequences[flow] = previous + UInt64(bodies.count)
-        return zip((previous + 1)..., bodies).map { number, body in
+    private func parts(of message: OutboundMessage, on route: Route, limit: Int) -> [Send.Part] {
+        func part(_ body: MessageBody) -> Send.Part {
             serial += 1
+            route.sequence += 1
             let envelope = Envelope(
                 flags: body.count > 1 ? message.flags.union(.multiple) : message.flags,
-                sequence: number,
+                sequence: route.sequence,
                 topic: message.topic
             )
             return Send.Part(
                 serial: serial,
-                sequence: number,
+                sequence: route.sequence,
                 envelope: envelope.encoded,
                 body: body
             )
         }
+        return message.payloads.count == 1
+            ? [part(MessageBody(bytes: message.payloads[0]))]
+            : MessageBody.gather(message.payloads, upTo: limit).map(part)
     }
 
-    private func stream(_ header: StreamHeader, to process: ProcessID) -> OutgoingStream {
-        if lastUsed?.header != header { lastUsed = streamsByHeader[header] }
-        if let lastUsed { return lastUsed }
+    private func route(of flow: Flow) -> Route {
+        if let lastRoute, lastRoute.flow == flow { return lastRoute }
+        // No sequence exceeds the serial number, so a forgotten flow resumes without reusing one.
+        let route: Route = routes[flow] ?? Route(flow, after: serial)
+        (routes[flow], lastRoute) = (route, route)
+        return route
+    }
+
+    private func open(
+        _ route: Route,
+        to recipient: Participant,
+        in session: SessionID
+    ) -> OutgoingStream {
+        let peer: Peer? = peer(recipient.process.nodeID)
         let stream = OutgoingStream(
-            header,
-            process: process,
-            peer: peers.first { $0.process == process },
+            StreamHeader(session: session, target: recipient.id, flow: route.flow),
+            process: recipient.process,
+            peer: peer?.process == recipient.process ? peer : nil,
             context: context
         )
         streams.append(stream)
-        streamsByHeader[header] = stream
+        route.targets[recipient.id] = stream
         return stream
+    }
+
+    private func position(of node: NodeID) -> Int {
+        peers.partitionPoint { !($0.process.nodeID < node) }
     }
 }

@@ -189,7 +189,7 @@ final class OutgoingStream {
     }
 
     /// The deliveries in all stages, oldest first; one may appear more than once.
-    private var deliveries: [Delivery] {
+    var deliveries: [Delivery] {
         receipts.sorted { $0.key < $1.key }.map(\.value)
             + (0..<inFlight.count).compactMap { inFlight[$0]?.delivery }
             + (0..<waiting.count).compactMap { waiting[$0] }

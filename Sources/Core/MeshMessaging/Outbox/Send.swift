@@ -14,7 +14,27 @@ final class Send {
         var cost: Int { FlowControl.cost(bytes: body.bytes.count, messages: body.count) }
     }
 
-    /// `nil` for the messages of session protocols, which produce no events.
+    /// Who is told what becomes of a send.
+    enum Owner {
+        case request(RequestID)
+        case unattended(Unattended)
+        /// A session protocol, which polls ``Send/report``.
+        case none
+
+        func refuse(_ reason: SendFailure, in context: Context) {
+            let report: SendReport = SendReport(refusal: reason)
+            switch self {
+            case .request(let request): context.events.append(.finished(request, report))
+            case .unattended(let unattended):
+                context.allowance += unattended.allowance
+                if let observer = unattended.observer {
+                    context.events.append(.undelivered(observer: observer, report, messages: 0))
+                }
+            case .none: break
+            }
+        }
+    }
+
     let request: RequestID?
     let parts: [Part]
     let cost: Int
@@ -24,6 +44,8 @@ final class Send {
     private(set) var report: SendReport = SendReport()
 
     private let context: Context
+    private let allowance: Int
+    private var observer: (any AnyObject & Sendable)?
     private let messageCount: Int
     /// The numbers of deliveries that are not accepted, not finished, and neither finished nor skipped.
     private var unaccepted: Int
@@ -33,12 +55,17 @@ final class Send {
 
     init(
         _ message: OutboundMessage,
-        request: RequestID?,
+        for owner: Owner,
         parts: [Part],
         recipients: Int,
         context: Context
     ) {
-        self.request = request
+        switch owner {
+        case .request(let number): (request, allowance) = (number, 0)
+        case .unattended(let unattended):
+            (request, allowance, observer) = (nil, unattended.allowance, unattended.observer)
+        case .none: (request, allowance) = (nil, 0)
+        }
         self.parts = parts
         self.context = context
         cost = parts.reduce(0) { $0 + $1.cost }
@@ -52,14 +79,24 @@ final class Send {
             reportsOutcome: false
         )
         (unaccepted, unfinished, awaited) = (recipients, recipients, recipients)
-        if recipients == 0 { emit { .finished($0, report) } }
+        guard recipients == 0 else { return }
+        context.allowance += allowance
+        emit { .finished($0, report) }
     }
 
     var isFinished: Bool { unfinished == 0 }
     var sequences: ClosedRange<UInt64> { parts[0].sequence...parts[parts.count - 1].sequence }
 
+    /// Tells the observer that the outcome will never be known, and releases it.
+    func abandon() {
+        guard !isFinished, let observer = observer.take() else { return }
+        let report: SendReport = SendReport(refusal: .notActive)
+        context.events.append(.undelivered(observer: observer, report, messages: 0))
+    }
+
     fileprivate func accept() {
         unaccepted -= 1
+        if unaccepted == 0 { context.allowance += allowance }
         // The caller of a fast send waits for `finished`, because the transport may still reject it.
         if unaccepted == 0, options.lane == .reliable { emit { .accepted($0) } }
     }
@@ -91,11 +128,8 @@ final class Send {
             )
             report.failures.append(failure)
             if wasSkipped { skippedFailures += 1 }
-            if request != nil, options.lane == .reliable {
-                context.statistics.undelivered += UInt64(messageCount - confirmed)
-                emit { .failed($0, failure) }
-            }
-        } else {
+            if request != nil || allowance > 0, options.lane == .reliable { notify(failure) }
+        } else if request != nil {
             report.delivered.append(participant)
         }
         if !wasSkipped {
@@ -103,7 +137,19 @@ final class Send {
         } else if reason == nil, awaited == 0, unfinished > 0, report.delivered.count == 1 {
             emit { .continued($0) }
         }
-        if isFinished { emit { .finished($0, report) } }
+        guard isFinished else { return }
+        observer = nil
+        emit { .finished($0, report) }
+    }
+
+    private func notify(_ failure: SendReport.Failure) {
+        let count: Int = messageCount - failure.confirmed
+        context.statistics.undelivered += UInt64(count)
+        emit { .failed($0, failure) }
+        guard let observer else { return }
+        var report: SendReport = SendReport()
+        report.failures = [failure]
+        context.events.append(.undelivered(observer: observer, report, messages: count))
     }
 
     private func emit(_ event: (RequestID) -> MessagingEvent) {

@@ -76,6 +76,10 @@ package struct StateCut: Hashable, Sendable {
         mayGrow: Bool
     ) -> Int {
         let count: Int = ranges.count
+        if let last = ranges.last, last.upperBound + 1 == new.lowerBound {
+            ranges[count - 1] = last.lowerBound...new.upperBound
+            return 0
+        }
         let start: Int = (ranges.lastIndex { $0.upperBound + 1 < new.lowerBound } ?? -1) + 1
         let end: Int = ranges[start...].firstIndex { $0.lowerBound > new.upperBound + 1 } ?? count
         let merged: ClosedRange<UInt64> = ranges[start..<end].reduce(new) {
