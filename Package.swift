@@ -165,6 +165,12 @@ let package = Package(
             ]
         ),
         .executableTarget(
+            name: "BenchPeer",
+            dependencies: ["Huddle", "MeshConsensus", "MeshEngine", "MeshTransport", "MeshWire"],
+            path: "Sources/Lab/BenchPeer",
+            swiftSettings: house
+        ),
+        .executableTarget(
             name: "HuddleCommand",
             dependencies: [
                 "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",

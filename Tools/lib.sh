@@ -67,6 +67,10 @@ has_package() {
     openssh-client) command -v ssh ;;
     nftables) [ -x /usr/sbin/nft ] ;;
     wireguard-tools) command -v wg ;;
+    ngtcp2-client) command -v gtlsclient ;;
+    ngtcp2-server) [ -x /usr/sbin/gtlsserver ] ;;
+    libenet-dev) pkg-config --exists libenet 2>/dev/null ;;
+    gnuplot-nox) command -v gnuplot ;;
     etcd-server) command -v etcd ;;
     procps) command -v pgrep ;;
     binutils) command -v strip ;;
@@ -172,15 +176,18 @@ strict_build() {
 # Builds the program, or takes the one that a tool lends, and sets `huddle` to its path.
 build_huddle() {
     huddle=${HUDDLE_PROGRAM:-$root/.build/release/huddle}
-    [ -n "${HUDDLE_PROGRAM:-}" ] && return
+    [ -n "${HUDDLE_PROGRAM:-}" ] || build_product huddle
+}
+
+build_product() {
     # The Swift runtime is linked statically, so the executable also runs on machines without Swift.
     local flags=(--static-swift-stdlib) library
     for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
         flags+=(-Xlinker "-l$library")
     done
-    [ -x "$huddle" ] || say "huddle: the first build takes five to ten minutes on two cores"
+    [ -x ".build/release/$1" ] || say "huddle: the first build takes five to ten minutes on two cores"
     HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
-        swift build -c release --product huddle "${flags[@]}" >&2 || exit 1
+        swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
 }
 
 # On a terminal, shows the latest line of a phase's output beside its name.

@@ -58,6 +58,7 @@ enum Layers {
             "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
             "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
         ],
+        "BenchPeer": ["Huddle", "MeshConsensus", "MeshEngine", "MeshTransport", "MeshWire"],
         "HuddleCommand": [
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
@@ -95,6 +96,7 @@ enum Layers {
         "HuddleDesktop": ["Glibc", "Synchronization"],
         "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
         "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
+        "BenchPeer": ["Foundation"],
         "HuddleControl": ["Foundation", "FoundationEssentials"],
         "HuddleCommand": ["Foundation", "FoundationEssentials", "Glibc", "Synchronization"],
         "HuddleMedia": ["Foundation", "Observation", "Synchronization"],
@@ -131,6 +133,7 @@ enum Layers {
         "Sources/Core/MeshWire/RawBytes.swift",
         "Sources/Core/MeshWire/InPlaceArray.swift",
         "Sources/Core/MeshWire/Queue.swift",
+        "Sources/API/Huddle/Streams/Wakeup.swift",
         "Sources/Core/MeshCrypto/SecretBytes.swift",
         "Sources/Core/MeshCrypto/Sodium.swift",
         "Sources/System/MeshNet/LinuxCalls.swift",

@@ -27,7 +27,6 @@ final class FailureSink: Sendable {
 /// Routes the outcome of one send to its task, its completion handlers, or `deliveryFailures`.
 final class SendTracker {
     private var submission: Submission
-
     private let messageCount: Int
     private var unreported: SendReport = SendReport()
     private var isAccepted: Bool = false
