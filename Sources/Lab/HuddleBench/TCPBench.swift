@@ -15,6 +15,7 @@ struct TCPBench {
     let duration: Duration
 
     private static let roundTrip: Duration = .milliseconds(20)
+    private static let localRoundTrip: Duration = .milliseconds(2)
     /// A datagram of the transport, the headers that carry it on Ethernet, and its own header and seal.
     private static let packetBytes = (
         datagram: Double(LinkBench.ethernetBytes), headers: 42.0, seal: 32.0
@@ -23,7 +24,11 @@ struct TCPBench {
     func run() async throws(Failure) -> Int32 {
         for rate in rates {
             try await alone(rate)
-            for isOursFirst in [true, false] { try await beside(rate, isOursFirst: isOursFirst) }
+            for roundTrip in [Self.roundTrip, Self.localRoundTrip] {
+                for isOursFirst in [true, false] {
+                    try await beside(rate, roundTrip: roundTrip, isOursFirst: isOursFirst)
+                }
+            }
             try await drop(rate)
         }
         return ExitCode.success
@@ -62,8 +67,8 @@ struct TCPBench {
     }
 
     /// How the transport and a TCP connection divide the link.
-    private func beside(_ rate: Int, isOursFirst: Bool) async throws(Failure) {
-        let link = try RateLink(shape(rate))
+    private func beside(_ rate: Int, roundTrip: Duration, isOursFirst: Bool) async throws(Failure) {
+        let link = try RateLink(RateLink.Shape(bitsPerSecond: rate, roundTrip: roundTrip))
         defer { link.stop() }
         let first = try Self.flow(over: link, isOurs: isOursFirst)
         defer { first.stop() }
@@ -73,7 +78,8 @@ struct TCPBench {
         try await settle([first, second])
         let figures = try await measure([first, second], over: link)
         BenchRow(
-            name: "\(words(rate)), \(isOursFirst ? "begun before" : "begun after") TCP",
+            name: "\(words(rate)), \(isOursFirst ? "begun before" : "begun after") TCP"
+                + (roundTrip == Self.localRoundTrip ? ", 2 ms round trip" : ""),
             figure: figures.rates[isOursFirst ? 0 : 1] / 1e6,
             unit: "Mbit/s",
             limit: BenchRow.Limit(

@@ -610,8 +610,8 @@ let commandTable: [CommandSpecification] = [
             "handshake, memory, fanout: time to the first byte, memory per connection, and "
                 + "the cost of sending to 2, 8, 32 and 63 peers.",
             "tcp: bulk transfer over a rate-limited 20 ms link between network namespaces: "
-                + "alone, against TCP CUBIC, and after a tenfold drop in rate. Needs ip, tc, and "
-                + "root or 'unshare -Urn'.",
+                + "alone, against TCP CUBIC (also at 2 ms), and after a tenfold drop in rate. "
+                + "Needs ip, tc, and root or 'unshare -Urn'.",
             "soak: 64 loopback connections that are continually replaced. Checks that every "
                 + "message arrives once and in order, and reports memory use.",
             "playback: synchronization of two to five headless viewers, measured at their "
