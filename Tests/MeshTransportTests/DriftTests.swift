@@ -91,6 +91,19 @@ struct DriftTests {
         #expect(script.drift.mode == .start && abs(script.drift.baseTime - 0.1) < 1e-6)
     }
 
+    @Test("one round trip across a pause does not postpone the restart after idleness")
+    func restartAfterPause() {
+        var script = Script.cruising(rtt: 0.001, rate: 1e8)
+        script.round(rtt: 8, packets: 2)
+        var ping = AckSample()
+        (ping.acknowledged, ping.roundTrip) = (48, .milliseconds(1))
+        for _ in 0..<2 {
+            script.now += .seconds(1)
+            script.drift.take(ping, now: script.now)
+        }
+        #expect(script.drift.window == 10 * Script.packet)
+    }
+
     @Test("the start ends at a queue of a quarter of the base, or when three rounds bring no more")
     func startEnds() {
         var script = Script()

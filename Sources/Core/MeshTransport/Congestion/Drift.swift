@@ -221,7 +221,8 @@ struct Drift: Sendable {
         begin(test: nil)
     }
 
-    var isIdle: Bool { now.seconds(since: lastBusy) > max(1, 4 * smoothed) }
+    /// A pause of either process inflates the smoothed round trip for long, but not the recent minimum.
+    var isIdle: Bool { now.seconds(since: lastBusy) > max(1, 4 * min(smoothed, recent.value)) }
 
     /// Forgets the path after an idle period, in which it may have changed (RFC 5681 §4.1).
     private mutating func restart(now: Instant) {
