@@ -29,6 +29,8 @@ struct RegressionSeedTests {
             ("a leader forms a view alone and leaves in the same step", .engine, 142_071_130),
             ("a removed member is expelled after an adoption", .engine, 142_072_456),
             ("the last member leaves while the others restart", .engine, 142_073_175),
+            ("a pause hides that a connection has become idle", .engine, 34_412_090),
+            ("a member vetoes an adoption for a leader that has left", .engine, 34_413_827),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

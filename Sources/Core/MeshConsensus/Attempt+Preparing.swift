@@ -180,6 +180,11 @@ extension ConsensusCore {
             case .preparing = rejected.phase
         else { return }
         if isVeto {
+            // A member may not have noticed yet that its leader is gone, and nobody repeats an adoption.
+            if rejected.force == .primary, rejected.tries < 12 {
+                attempt?.enter(.waiting(until: now + .milliseconds(500)), now: now)
+                return
+            }
             if rejected.reason == .suspicion { return abandon() }
             if rejected.outside.contains(process) {
                 self.attempt?.outside.removeAll { $0 == process }
