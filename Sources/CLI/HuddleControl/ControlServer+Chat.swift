@@ -14,6 +14,8 @@ package struct ChatRoom {
     /// Whether an attempt to take part is under way.
     var isEntering = false
     var history: [ChatEvent] = []
+    /// The browser guests that this node has published.
+    var guests: [String] = []
 
     mutating func keep(_ line: ChatEvent) {
         var line: ChatEvent = line
@@ -69,7 +71,7 @@ extension ControlServer {
 
     // MARK: Chat
 
-    func sendChat(_ text: String) async throws -> ChatReceipt {
+    func sendChat(_ text: String, guest: String?) async throws -> ChatReceipt {
         try ChatReceipt.checkLength(of: text)
         let session = try await enterChat()
         await waitForListeners(session)
@@ -81,12 +83,14 @@ extension ControlServer {
         let outside: [Member] = await node.members.filter {
             !$0.isPresent && !$0.isLocal && !listeners.contains($0.node)
         }
-        record(ChatEvent(from: node.configuration.displayName, text: text, isLocal: true))
+        let line: ChatLine = ChatLine(text: text, guest: guest)
+        let author: String = line.author(sentBy: node.configuration.displayName)
+        record(ChatEvent(from: author, text: text, isLocal: true))
         // Who is away seldom comes back while somebody waits for the prompt.
         let patience: Duration = others.allSatisfy(\.isPresent) ? .seconds(30) : .seconds(5)
         var missed: Set<ParticipantID> = []
         do {
-            try await session.send(Array(text.utf8), on: ChatRoom.channel, deadline: patience)
+            try await session.send(line.payload, on: ChatRoom.channel, deadline: patience)
         } catch {
             switch error {
             case .notDelivered(let failures): missed = Set(failures.keys)
@@ -100,6 +104,19 @@ extension ControlServer {
             missed: names(others.filter { missed.contains($0.participantID) })
                 + outside.map { shown($0.name, $0.node) }
         )
+    }
+
+    /// Shows the members which browser guests this node acts for.
+    package func setGuests(_ names: [String]) async throws {
+        let session: Session = try await enterChat()
+        guard names != chat.guests else { return }
+        try await GuestList(in: session).publish(names)
+        let old: [String] = exchange(&chat.guests, with: names)
+        GuestList.compare(old, names, via: node.configuration.displayName, announceGuest)
+    }
+
+    private func announceGuest(_ name: String, hasJoined: Bool) {
+        publish("chat", hasJoined ? .joined : .left, ChatEvent(from: name))
     }
 
     /// Waits until every present member takes part, for at most 2 s: they enter by themselves.
@@ -124,17 +141,26 @@ extension ControlServer {
         let changes = await session.participantChanges()
         watch { await $0.hear(messages) }
         watch { await $0.hear(changes) }
+        watch { await $0.followGuests(in: session) }
         return session
+    }
+
+    private func followGuests(in session: Session) async {
+        await GuestList(in: session).follow(announceGuest)
     }
 
     private func hear(_ messages: MailboxSequence<Message>) async {
         for await message in messages {
             var line: ChatEvent = await event(from: message.sender)
-            (line.text, line.isLocal) = (String(decoding: message.payload, as: UTF8.self), false)
+            let content: ChatLine = ChatLine(payload: message.payload[...])
+            (line.text, line.isLocal) = (content.text, false)
+            (line.from, line.label) = (
+                content.author(sentBy: line.from), line.label.map(content.author)
+            )
             record(line)
         }
         // The session is over; the next line starts a new one.
-        chat.session = nil
+        (chat.session, chat.guests) = (nil, [])
     }
 
     private func hear(_ changes: MailboxSequence<ParticipantChange>) async {

@@ -53,7 +53,7 @@ extension ControlServer {
         case .probe(let plan): try await probe(plan, on: connection)
         case .listFaults: return await listFaults()
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
-        case .sendChat(let text): return try await sendChat(text)
+        case .sendChat(let text, let guest): return try await sendChat(text, guest: guest)
         case .sendFile(let path, let names):
             var recipients: [NodeID] = []
             for name in names ?? [] {

@@ -61,14 +61,21 @@ extension ControlServer {
             return Status.Room(phase: phase, name: await node.nameOfRoom)
         }
         let view = await room.view
-        let members: [Status.Member] = await room.members.map {
-            Status.Member(
-                name: shown($0.name, $0.node),
-                fingerprint: $0.node.fingerprint,
-                isPresent: $0.isPresent,
-                isLeader: $0.isLeader,
-                isLocal: $0.isLocal,
-                owner: $0.owner?.fingerprint
+        var members: [Status.Member] = []
+        for member in await room.members {
+            let guests: [String] =
+                member.isLocal
+                ? chat.guests : await chat.session.map(GuestList.init)?.names(at: member.node) ?? []
+            members.append(
+                Status.Member(
+                    name: shown(member.name, member.node),
+                    fingerprint: member.node.fingerprint,
+                    isPresent: member.isPresent,
+                    isLeader: member.isLeader,
+                    isLocal: member.isLocal,
+                    owner: member.owner?.fingerprint,
+                    guests: guests.isEmpty ? nil : guests
+                )
             )
         }
         return await Status.Room(
@@ -85,7 +92,8 @@ extension ControlServer {
             applied: status.applied?.description,
             state: node.stateDigest.map { hexadecimal($0.bytes) },
             members: members,
-            isUnused: isRoomUnused() ? true : nil
+            isUnused: isRoomUnused() ? true : nil,
+            id: room.shared.playback.fingerprint(of: []).map { hexadecimal($0.bytes.prefix(8)) }
         )
     }
 

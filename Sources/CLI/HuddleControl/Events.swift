@@ -8,7 +8,7 @@ package enum EventKind: String, Sendable {
 
 /// A chat line, or a change of presence, which has only `from`.
 package struct ChatEvent: Codable, Sendable {
-    package let from: String
+    package var from: String
     package var text: String?
     package var isLocal: Bool?
     package var isHistory: Bool?

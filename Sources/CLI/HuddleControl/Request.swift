@@ -26,7 +26,8 @@ package enum Request: Codable, Sendable {
     case probe(plan: ProbePlan)
     case clearFaults(cutsOnly: Bool?)
     case verifyKey(fingerprint: String)
-    case sendChat(text: String)
+    /// `guest` names the browser guest who wrote the text.
+    case sendChat(text: String, guest: String? = nil)
     /// Paths are absolute and percent-encoded.
     case sendFile(path: String, to: [String]? = nil)
     case acceptFile(file: String, folder: String? = nil)

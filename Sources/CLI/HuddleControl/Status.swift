@@ -37,6 +37,8 @@ package struct Status: Codable, Sendable {
         package var members: [Member]?
         /// Present if `huddle up` created the room, and a join may replace it.
         package var isUnused: Bool?
+        /// Tells rooms with the same name apart.
+        package var id: String?
     }
 
     package enum Phase: String, Codable, Sendable { case none, connecting, joined, left }
@@ -54,6 +56,8 @@ package struct Status: Codable, Sendable {
         package let isLocal: Bool
         /// For a program, the fingerprint of the node that let it in.
         package var owner: String?
+        /// The browser guests that it acts for.
+        package var guests: [String]?
     }
 
     package struct Mismatch: Codable, Sendable {

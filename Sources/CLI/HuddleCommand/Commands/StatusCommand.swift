@@ -129,6 +129,9 @@ enum StatusCommand {
         if isLeader { line += "  leader" }
         if member.isLocal { line += "  this node" }
         if let owner = member.owner { line += "  program of \(owner.printable.prefix(8))" }
+        if let guests = member.guests {
+            line += "  guests: \(guests.joined(separator: ", ").printable)"
+        }
         if !isPresent { line += "  away" }
         return line
     }

@@ -28,11 +28,14 @@ struct WatchChat {
     func receive() async {
         guard let messages else { return }
         for await message in messages {
-            show(
-                String(decoding: message.payload.prefix(8192), as: UTF8.self),
-                from: "\(message.sender)"
-            )
+            let line: ChatLine = ChatLine(payload: message.payload.prefix(ChatLine.payloadLimit))
+            show(line.text, from: line.author(sentBy: "\(message.sender)"))
         }
+    }
+
+    func followGuests(_ announce: (String) -> Void) async {
+        guard let session else { return }
+        await GuestList(in: session).follow { announce("\($0) \($1 ? "joined" : "left")") }
     }
 
     func send(_ text: String) async {

@@ -43,6 +43,8 @@ package struct FileInfo: Codable, Sendable {
     /// The file once it is complete, and before that its folder.
     package let path: String?
     package let failure: String?
+    /// `path` with percent-encoding, if it is not UTF-8.
+    package var encodedPath: String?
     /// The others' progress, on the sender.
     package var recipients: [Recipient] = []
     /// The links and special files that were left out; only in the response to `files.send`.

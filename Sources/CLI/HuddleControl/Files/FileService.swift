@@ -122,7 +122,10 @@ actor FileService {
             for file in attachments.suffix(Self.reportLimit) where file.sender != node.id {
                 own.entries[file.label] = state(of: file)
             }
-            if own.encoded != last, (try? await board.set(own.encoded)) != nil {
+            // A program fetches files for others, so no sender waits for it.
+            if !node.configuration.isEphemeral, own.encoded != last,
+                (try? await board.set(own.encoded)) != nil
+            {
                 last = own.encoded
             }
             for (peer, bytes) in await board.all {
@@ -338,10 +341,13 @@ actor FileService {
             path: record?.path.map { FilePath(percentEncoded: $0).description },
             failure: record?.failure
         )
+        if info.path.map({ FilePath($0).percentEncoded }) != record?.path {
+            info.encodedPath = record?.path
+        }
         guard info.isLocal else { return info }
-        let participants: [NodeID] = await Session(id: file.session, node: node).participants.map(
-            \.node
-        )
+        let programs: [NodeID] = await node.members.filter(\.hasTemporaryKey).map(\.node)
+        let participants: [NodeID] = await Session(id: file.session, node: node).participants
+            .map(\.node).filter { !programs.contains($0) }
         for peer in Set(participants + reporters(of: file).keys + file.recipients).sorted()
         where peer != node.id && (file.recipients.isEmpty || file.recipients.contains(peer)) {
             let report = reporters(of: file)[peer]
