@@ -85,6 +85,8 @@ let package = Package(
         // Without `pkgConfig`, which would warn library users about packages that only the CLI needs.
         .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
         .systemLibrary(name: "CMicrohttpd", path: "Sources/System/CMicrohttpd"),
+        .systemLibrary(name: "CGnuTLS", path: "Sources/System/CGnuTLS"),
+        .target(name: "CWebAssets", path: "Sources/CLI/CWebAssets", exclude: ["Page"]),
         .systemLibrary(name: "CSystemd", path: "Sources/System/CSystemd"),
         .systemLibrary(name: "CSQLite", path: "Sources/System/CSQLite"),
         .target(
@@ -150,6 +152,16 @@ let package = Package(
             ]
         ),
         layer(
+            "CLI/HuddleWeb",
+            [
+                "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleConsole",
+                "HuddleControl",
+                "HuddleMedia", "Huddle", "MeshPlayback", "MeshTimeline", "MeshContent",
+                "MeshCrypto",
+                "MeshNet", "MeshStore", "MeshWire",
+            ]
+        ),
+        layer(
             "Lab/HuddleLab",
             [
                 "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine",
@@ -178,8 +190,7 @@ let package = Package(
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
-                "HuddleDesktop", "HuddleSQLite", "MeshContent", "CBuildInfo", "CMicrohttpd",
-                "CQREncode",
+                "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshContent", "CBuildInfo",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -293,11 +304,12 @@ let package = Package(
         tests(
             "CommandTests",
             [
-                "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite",
+                "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshPlayback",
                 "MeshTimeline", "MeshWire",
-            ]
+            ],
+            files: ["Browser"]
         ),
         // A SharePlay program as others write them, which the tests run as processes of their own.
         .executableTarget(

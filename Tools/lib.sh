@@ -5,9 +5,10 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
-needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libsqlite3-dev libsystemd-dev pkg-config)
+needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
-    openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi)
+    openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
+    chromium chromium-driver python3-selenium)
 
 # The released commit: the baseline for API compatibility and for which files count as new.
 release=48e4a48
@@ -54,6 +55,10 @@ has_package() {
     libsodium-dev) pkg-config --exists libsodium 2>/dev/null || [ -e /usr/include/sodium.h ] ;;
     libqrencode-dev) pkg-config --exists libqrencode 2>/dev/null || [ -e /usr/include/qrencode.h ] ;;
     libmicrohttpd-dev) pkg-config --exists libmicrohttpd 2>/dev/null || [ -e /usr/include/microhttpd.h ] ;;
+    libgnutls28-dev) pkg-config --exists gnutls 2>/dev/null || [ -e /usr/include/gnutls/x509.h ] ;;
+    chromium-driver) command -v chromedriver ;;
+    python3-selenium) /usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
+    node-typescript) command -v tsc ;;
     libsqlite3-dev) [ -e /usr/include/sqlite3.h ] || pkg-config --exists sqlite3 2>/dev/null ;;
     libsystemd-dev) [ -e /usr/include/systemd/sd-bus.h ] ;;
     python3-dbus) /usr/bin/python3 -c 'import dbus' 2>/dev/null ;;

@@ -6,6 +6,7 @@ import MeshNet
 import TestSupport
 import Testing
 
+@testable import HuddleWeb
 @testable import HuddleCommand
 
 @Suite(
@@ -230,6 +231,6 @@ final class WatchPlayerTests {
         ] as [(String, Range<UInt64>?)]
     )
     func ranges(header: String, range: Range<UInt64>?) {
-        #expect(RangeServer.range(header, size: 100) == range)
+        #expect(HTTPResponse.range(header, size: 100) == range)
     }
 }

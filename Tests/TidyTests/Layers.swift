@@ -6,6 +6,13 @@ enum Layers {
     /// For each module the modules of the package that it may import.
     static let imports: [String: Set<String>] = [
         "CBuildInfo": [],
+        "CGnuTLS": [],
+        "CWebAssets": [],
+        "HuddleWeb": [
+            "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleConsole", "HuddleControl",
+            "HuddleMedia", "Huddle", "MeshPlayback", "MeshTimeline", "MeshContent", "MeshCrypto",
+            "MeshNet", "MeshStore", "MeshWire",
+        ],
         "CLinux": [],
         "CMicrohttpd": [],
         "CQREncode": [],
@@ -62,8 +69,7 @@ enum Layers {
         "HuddleCommand": [
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
-            "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "CBuildInfo", "CMicrohttpd",
-            "CQREncode",
+            "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "CBuildInfo",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
@@ -94,6 +100,7 @@ enum Layers {
         "Huddle": ["FoundationEssentials", "Synchronization"],
         "HuddleConsole": ["Foundation", "Glibc", "Synchronization"],
         "HuddleDesktop": ["Glibc", "Synchronization"],
+        "HuddleWeb": ["Foundation", "Glibc", "Synchronization"],
         "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
         "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
         "BenchPeer": ["Foundation"],
@@ -124,7 +131,7 @@ enum Layers {
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
             "Sources/System/MeshStore/FilePath.swift",
             "Sources/CLI/HuddleCommand/", "Sources/CLI/HuddleConsole/", "Sources/Lab/HuddleLab/",
-            "Sources/Lab/HuddleBench/", "Sources/CLI/HuddleDesktop/",
+            "Sources/Lab/HuddleBench/", "Sources/CLI/HuddleDesktop/", "Sources/CLI/HuddleWeb/",
         ],
     ]
 
@@ -146,9 +153,11 @@ enum Layers {
         "Sources/CLI/HuddleConsole/Signals.swift",
         "Sources/CLI/HuddleConsole/SystemCalls.swift",
         "Sources/CLI/HuddleCommand/SourceCommit.swift",
-        "Sources/CLI/HuddleCommand/Terminal/QRCode.swift",
-        "Sources/CLI/HuddleCommand/Lab/MetricsServer.swift",
-        "Sources/CLI/HuddleCommand/Watch/RangeServer.swift",
+        "Sources/CLI/HuddleWeb/HTTP/Certificate.swift",
+        "Sources/CLI/HuddleWeb/HTTP/HTTPServer.swift",
+        "Sources/CLI/HuddleWeb/HTTP/OpenFile.swift",
+        "Sources/CLI/HuddleWeb/Site/QRCode.swift",
+        "Sources/CLI/HuddleWeb/Site/WebAsset.swift",
         "Sources/CLI/HuddleDesktop/Bus.swift",
     ]
 

@@ -35,16 +35,18 @@ let commandTable: [CommandSpecification] = [
                 + "seeking (seek).",
             "With --json, events go to standard output and these commands are read from "
                 + "standard input: play, pause, seek SECONDS, rate FACTOR, next, previous, "
-                + "undo, chat TEXT, invite, quit.",
+                + "undo, chat TEXT, invite, revoke, quit.",
         ],
         examples: [
             "huddle watch film.mkv --share",
+            "huddle watch film.mkv --share --web",
             "huddle watch --join 07-4K9QXMC",
             "huddle watch my-copy.mp4 --join 07-4K9QXMC",
         ],
         operandCount: 0...250,
         options: [
             .flag("--share", "stream your files and their subtitles to viewers who lack them"),
+            .flag("--web", "let guests watch a shared film in a browser; prints their link"),
             .value("--sub-file", "FILE", "load these subtitles", repeatable: true),
             .value("--player", "COMMAND", "start mpv with this command"),
             .value("--mpv-option", "KEY=VALUE", "pass an option to mpv", repeatable: true),
@@ -75,9 +77,28 @@ let commandTable: [CommandSpecification] = [
                 "where to watch the player from outside",
                 hidden: true
             ),
-        ],
+        ] + guestOptions,
         isOfNode: false,
         body: WatchCommand.run
+    ),
+    CommandSpecification(
+        name: "web",
+        summary: "show the room in a browser, and let in guests who have only a browser",
+        discussion: [
+            "Prints a private link for this machine, and serves until it is stopped. The page shows the "
+                + "members, links, sessions, values, chat, files and any shared film, and can invite "
+                + "members and inject faults.",
+            "With --lan, it also prints a link for guests, who can watch, chat and exchange files. "
+                + "When the links expire, new ones are printed.",
+        ],
+        examples: ["huddle web", "huddle web --lan --expires 3h"],
+        options: [
+            .flag("--lan", "also serve guests on the local network, over HTTPS"),
+            .value("--port", "PORT", "loopback TCP port for your own page (default: any)"),
+            .value("--expires", "TIME", "how long the links are valid (default: 12h)"),
+            .value("--interface", "NAME", "serve guests only on this network interface"),
+        ] + guestOptions + [jsonOption],
+        body: WebCommand.run
     ),
     CommandSpecification(
         name: "up",

@@ -1,6 +1,7 @@
 import Huddle
 import HuddleConsole
 import HuddleControl
+import HuddleWeb
 import MeshCrypto
 import MeshFaults
 
@@ -57,7 +58,7 @@ enum InviteCommand {
     }
 
     /// The seconds that `--expires` names.
-    private static func lifetime(_ invocation: Invocation) throws(Failure) -> Int? {
+    static func lifetime(_ invocation: Invocation) throws(Failure) -> Int? {
         guard let text = invocation.value("--expires") else { return nil }
         let units: [Substring: Double] = ["s": 1, "m": 60, "min": 60, "h": 3600, "d": 86_400]
         guard let match = text.lowercased().trimmed.wholeMatch(of: /([0-9.]{1,9}) ?([a-z]+)/),
@@ -66,7 +67,7 @@ enum InviteCommand {
         else {
             throw .usage(
                 "--expires takes a time from 1s to 30d, such as 90min, not '\(text.printable)'",
-                command: "invite"
+                command: invocation.command.name
             )
         }
         return Int(number * unit)

@@ -1,70 +1,38 @@
-import CMicrohttpd
-import Glibc
 import Huddle
 import HuddleConsole
+import HuddleWeb
 import MeshWire
 
-/// Serves `/metrics` over HTTP on libmicrohttpd's thread, from the replies of the control socket.
-///
-/// Its pointers are safe because the library calls back only until `deinit` has stopped it.
-@safe
-final class MetricsServer {
-    private let controlSocket: String
-    private var daemon: OpaquePointer?
+/// Serves `/metrics` over HTTP, from the replies of the control socket.
+struct MetricsServer {
+    private let server: HTTPServer
 
     init(_ address: SocketAddress, controlSocket: String) throws(Failure) {
-        self.controlSocket = controlSocket
-        let host: [UInt8] = address.addressBytes.suffix(address.isIPv4 ? 4 : 16)
-        unsafe daemon = huddle_http_start(
-            host,
-            host.count,
-            address.port,
-            false,
-            { context, connection, path, method, _, _, _, _ in
-                guard let context = unsafe context, let path = unsafe path,
-                    let method = unsafe method
-                else { return unsafe huddle_http_respond(connection, 400, "text/plain", "") }
-                let server = unsafe Unmanaged<MetricsServer>.fromOpaque(context)
-                    .takeUnretainedValue()
-                let (status, type, body) = unsafe server.respond(
-                    method: String(cString: method),
-                    path: String(cString: path),
-                    accept: String(cString: huddle_http_header(connection, "Accept"))
-                )
-                return unsafe huddle_http_respond(
-                    connection,
-                    status,
-                    type + "; charset=utf-8",
-                    body
-                )
-            },
-            Unmanaged.passUnretained(self).toOpaque()
-        )
-        guard unsafe daemon != nil else {
-            throw Failure("metrics", "cannot serve metrics at \(address): \(systemMessage(errno))")
+        do {
+            server = try HTTPServer(address, idleSeconds: 10) {
+                .response(Self.respond(to: $0, controlSocket: controlSocket))
+            }
+        } catch {
+            throw Failure("metrics", "cannot serve metrics: \(error.message)")
         }
     }
 
-    deinit { unsafe MHD_stop_daemon(daemon) }
-
-    private func respond(
-        method: String,
-        path: String,
-        accept: String
-    ) -> (status: UInt32, type: String, body: String) {
-        guard method == "GET" || method == "HEAD" else { return (405, "text/plain", "use GET\n") }
-        guard path == "/metrics" else { return (404, "text/plain", "see /metrics\n") }
-        let isOpenMetrics: Bool = accept.contains("application/openmetrics-text")
+    private static func respond(to request: HTTPRequest, controlSocket: String) -> HTTPResponse {
+        guard ["GET", "HEAD"].contains(request.method) else {
+            return HTTPResponse(405, text: "use GET\n")
+        }
+        guard request.path == "/metrics" else { return HTTPResponse(404, text: "see /metrics\n") }
+        let isOpenMetrics: Bool = request.accept.contains("application/openmetrics-text")
         do {
             let snapshot: NodeSnapshot = try NodeSnapshot(ControlClient(path: controlSocket))
-            return (
+            return HTTPResponse(
                 200,
-                isOpenMetrics
+                type: isOpenMetrics
                     ? "application/openmetrics-text; version=1.0.0" : "text/plain; version=0.0.4",
-                Metrics(snapshot, isOpenMetrics: isOpenMetrics).text
+                text: Metrics(snapshot, isOpenMetrics: isOpenMetrics).text
             )
         } catch {
-            return (503, "text/plain", error.message + "\n")
+            return HTTPResponse(503, text: error.message + "\n")
         }
     }
 }

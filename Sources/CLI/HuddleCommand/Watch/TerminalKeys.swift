@@ -7,7 +7,7 @@ struct TerminalKeys {
         "Space: play or pause for everyone", "Left, Right, Down, Up: seek by 5 s or 60 s",
         "[ ] Backspace: slower, faster, normal speed", "< >: previous or next item",
         ", .: step one frame", "Ctrl+Z (terminal: u): undo the last seek", "P: pause for you only",
-        "Enter: chat", "q: quit", "i: invite",
+        "Enter: chat", "q: quit", "i: invite; X: revoke the browser link",
     ]
 
     private static let keys: [String: WatchWish] = [
@@ -18,7 +18,7 @@ struct TerminalKeys {
         "[": .key(.multiplySpeed(1 / 1.1)), "]": .key(.multiplySpeed(1.1)),
         "\u{7f}": .request(.rate(1_000_000)), "\u{8}": .request(.rate(1_000_000)),
         "<": .request(.previous), ">": .request(.next), "u": .key(.undo), "?": .key(.help),
-        "h": .key(.help), "i": .invite, "q": .request(.quit),
+        "h": .key(.help), "i": .invite, "X": .revoke, "q": .request(.quit),
     ]
 
     /// The beginning of an escape sequence.

@@ -1,6 +1,7 @@
 import Huddle
 import HuddleConsole
 import HuddleMedia
+import HuddleWeb
 
 /// `huddle watch`: a film with others, each with a copy of their own.
 enum WatchCommand {
@@ -13,13 +14,18 @@ enum WatchCommand {
         } catch {
             throw Failure(error)
         }
+        let web: WebSite? = try plan.guests.map { guests throws(Failure) in
+            try WebSite(owner: nil, guests: guests, places: ControlSocketPath.places())
+        }
         let place = try await WatchRoom.enter(plan)
         do {
-            let watcher = try await Watcher(plan, place)
+            let watcher = try await Watcher(plan, place, web: web)
             let code = await watcher.run()
+            await web?.stop()
             await place.node.stop()
             return code
         } catch {
+            await web?.stop()
             await place.node.stop()
             throw error
         }

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleMedia
+import HuddleWeb
 import MeshFaults
 import MeshPlayback
 import MeshStore
@@ -28,6 +29,8 @@ struct WatchPlan {
     let isPrivate: Bool
     let isLeadOnly: Bool
     let wantsJSON: Bool
+    /// Where browser guests connect, with `--web`.
+    let guests: Endpoint?
 
     init(_ invocation: Invocation) throws(Failure) {
         subtitles = try FilePath.arguments(invocation.all("--sub-file")).map {
@@ -50,6 +53,7 @@ struct WatchPlan {
         isLeadOnly = invocation.has("--lead")
         name = try RememberedName.chosen(invocation, try ControlSocketPath.places())
         invitation = try Self.invitation(invocation)
+        guests = try invocation.guestEndpoint(enabledBy: "--web")
         player.isHeadless = invocation.has("--headless")
         (player.usesConfiguration, player.hasGroupKeys) = (true, true)
         if let command = invocation.value("--player") {

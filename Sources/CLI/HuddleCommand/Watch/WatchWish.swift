@@ -8,6 +8,8 @@ enum WatchWish: Hashable, Sendable {
     case request(MediaRequest)
     /// One more person comes.
     case invite
+    /// Removes all browser guests, and replaces their link.
+    case revoke
     case chat(String)
     /// The chat message that is being typed at the terminal; `nil` once it is cancelled.
     case draft(String?)
@@ -17,12 +19,12 @@ enum WatchWish: Hashable, Sendable {
         switch self {
         case .request(let request), .key(.request(let request)): request != .quit
         case .key(let key): key != .help
-        case .invite, .chat, .draft: false
+        case .invite, .revoke, .chat, .draft: false
         }
     }
 
     /// A line of a program that drives `huddle watch`: `play`, `pause`, `seek 12.5`, `rate 1.5`, `next`,
-    /// `previous`, `undo`, `chat TEXT`, `invite`, `quit`.
+    /// `previous`, `undo`, `chat TEXT`, `invite`, `revoke`, `quit`.
     init?(line: String) {
         if line.hasPrefix("chat ") {
             self = .chat(String(line.dropFirst(5)))
@@ -36,6 +38,7 @@ enum WatchWish: Hashable, Sendable {
         case ("next", nil): self = .request(.next)
         case ("previous", nil): self = .request(.previous)
         case ("invite", nil): self = .invite
+        case ("revoke", nil): self = .revoke
         case ("undo", nil): self = .key(.undo)
         case ("quit", nil): self = .request(.quit)
         case ("seek", let seconds?) where (0...1e9).contains(seconds):

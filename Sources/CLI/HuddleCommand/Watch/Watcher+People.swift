@@ -1,6 +1,7 @@
 import Huddle
 import HuddleConsole
 import HuddleMedia
+import HuddleWeb
 import MeshNet
 import MeshPlayback
 import MeshTimeline
@@ -49,6 +50,28 @@ extension Watcher {
         } catch {
             screen.note(error.description, style: .yellow)
         }
+    }
+
+    func serveBrowsers() {
+        web?.start(
+            name: plan.name,
+            onNewLinks: showGuestLink,
+            log: { [screen] in screen.note($0, style: .yellow) }
+        ) {
+            [node = place.node] in
+            let invite: Invite = try await node.invite(
+                uses: 1,
+                lifetime: .seconds(60),
+                isForProgram: true
+            )
+            return (invite.link, node.configuration.interfaces)
+        }
+    }
+
+    func showGuestLink() {
+        guard let web else { return }
+        screen.say(web.guestInstructions)
+        screen.tell("web", web.json)
     }
 
     func followRoom() async {

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleDesktop
 import HuddleMedia
+import HuddleWeb
 import MeshNet
 import MeshPlayback
 import MeshTimeline
@@ -49,11 +50,13 @@ final class Watcher {
     /// The entry that this person went to and the view does not show yet.
     private var lastTurn: (entry: UInt64, at: Instant)?
 
-    /// The one session of a room in which its films run.
-    private static let sessionName = "films"
+    /// Feeds a shared film to the player.
+    private var rangeServer: RangeServer?
+    /// The page for browser guests, with `--web`.
+    let web: WebSite?
 
-    init(_ plan: WatchPlan, _ place: WatchRoom) async throws(Failure) {
-        (self.plan, self.place) = (plan, place)
+    init(_ plan: WatchPlan, _ place: WatchRoom, web: WebSite?) async throws(Failure) {
+        (self.plan, self.place, self.web) = (plan, place, web)
         screen = WatchScreen(isJSON: plan.wantsJSON)
         do {
             host = try PlayerHost(options: plan.player, settings: plan.settings)
@@ -61,7 +64,10 @@ final class Watcher {
             throw Failure(error)
         }
         do {
-            let sharing: FileSharing = try await FileSharing(Self.sessionName, in: place.room)
+            let sharing: FileSharing = try await FileSharing(
+                SharedFilms.sessionName,
+                in: place.room
+            )
             (session, films) = (sharing.session, SharedFilms(sharing))
             chat = await WatchChat(in: place.room, as: plan.name, screen: screen, host: host)
         } catch {
@@ -123,6 +129,7 @@ final class Watcher {
         }
         await hashing.value
         await greet()
+        serveBrowsers()
         host.link.connect(to: session, isJoined: true) { [host] in host.current.standing }
         if !plan.waits.isEmpty { host.link.tell { [plan] in $0.wait(for: plan.waits) } }
         let input = WatchInput(isJSON: plan.wantsJSON)
@@ -132,6 +139,7 @@ final class Watcher {
             Task { await followDesktop() },
             Task { await follow(input) },
             Task { await tick(input) }, Task { await chat.receive() },
+            Task { await chat.followGuests(announce) },
             Task { await films.follow { await openShared() } },
             Task {
                 do throws(Failure) {
@@ -236,8 +244,12 @@ final class Watcher {
         else { return }
         title = film.name
         do {
-            let source: PlayerSource = try await films.stream(film)
+            let server: RangeServer = try await RangeServer(films.stream(film))
             guard loaded == item else { return }
+            rangeServer = server
+            let sources: [PlayerSource] = try server.urls.map { try PlayerSource(address: $0) }
+            var source: PlayerSource = sources[0]
+            (source.subtitles, source.isUntrusted) = (Array(sources.dropFirst()), true)
             let card: ItemCard? = view?.state.playlist.first { $0.item == item }?.card
             load(source, as: item, card: card ?? ItemCard(), title: film.name)
         } catch {
@@ -294,7 +306,14 @@ final class Watcher {
     func take(_ wish: WatchWish) async {
         switch wish {
         case .request(let request): await take(request)
-        case .invite: await invite()
+        case .invite:
+            await invite()
+            showGuestLink()
+        case .revoke:
+            guard let web else {
+                return announce("there is no guest link; start with --web for one")
+            }
+            web.revokeGuests()
         case .draft(let text): screen.prompt(text)
         case .chat(let text):
             screen.prompt(nil)

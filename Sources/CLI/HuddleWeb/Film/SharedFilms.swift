@@ -1,16 +1,17 @@
-import Huddle
-import HuddleConsole
-import HuddleMedia
+package import Huddle
+package import HuddleConsole
+package import HuddleMedia
 import MeshContent
 import MeshStore
 import MeshTimeline
-import MeshWire
+package import MeshWire
 
 /// Offers this viewer's films to the others, and streams theirs.
 ///
 /// Films and subtitles are attachments of the session, whose metadata name their playlist item.
 @MainActor
-final class SharedFilms {
+package final class SharedFilms {
+    package nonisolated static let sessionName: String = "films"
     private static let filmType: String = "application/x-huddle-film"
     private static let subtitleType: String = "application/x-huddle-subtitle"
     private static let cacheBytes: Int = 512 << 20
@@ -21,20 +22,20 @@ final class SharedFilms {
 
     private var offered: [Attachment] = []
     private var streamed: [Attachment] = []
-    private var server: RangeServer?
+
     private var wasAvailable: Bool = true
 
-    init(_ sharing: FileSharing) { self.sharing = sharing }
+    package init(_ sharing: FileSharing) { self.sharing = sharing }
 
-    var isStreaming: Bool { !streamed.isEmpty }
+    package var isStreaming: Bool { !streamed.isEmpty }
 
     /// Calls `changed` whenever the shared films change, until the task is cancelled.
-    func follow(changed: () async -> Void) async {
+    package func follow(changed: () async -> Void) async {
         for await _ in await sharing.attachments() { await changed() }
     }
 
     /// Hashes a film and its subtitles, and offers them as `item`.
-    func offer(
+    package func offer(
         _ target: MediaTarget,
         as item: ItemID,
         progress: @escaping @Sendable (_ done: UInt64, _ total: UInt64) -> Void
@@ -68,12 +69,12 @@ final class SharedFilms {
         get async { await sharing.attachments().first { @Sendable _ in true } ?? [] }
     }
 
-    func film(for item: ItemID) async -> Attachment? {
+    package func film(for item: ItemID) async -> Attachment? {
         await attachments.last { $0.type == Self.filmType && $0.metadata == item.bytes }
     }
 
-    /// Streams a film in place of the previous one.
-    func stream(_ film: Attachment) async throws -> PlayerSource {
+    /// Streams a film in place of the previous one; returns it, followed by its subtitles.
+    package func stream(_ film: Attachment) async throws -> [ContentStream] {
         for old in exchange(&streamed, with: []) { await sharing.release(old) }
         var contents: Set<ContentID> = [film.content]
         let subtitles: [Attachment] = await attachments.filter {
@@ -85,18 +86,11 @@ final class SharedFilms {
         for file in streamed {
             streams.append(try await sharing.stream(file, capacity: Self.cacheBytes))
         }
-        let server: RangeServer = try server ?? RangeServer()
-        self.server = server
-        let sources: [PlayerSource] = try server.serve(streams).map {
-            try PlayerSource(address: $0)
-        }
-        var source: PlayerSource = sources[0]
-        (source.subtitles, source.isUntrusted) = (Array(sources.dropFirst()), true)
-        return source
+        return streams
     }
 
     /// Describes each file that can no longer be served, fetched or cached, once.
-    func takeFailures() async -> [String] {
+    package func takeFailures() async -> [String] {
         var lines: [String] = []
         if let film = streamed.first, case let isAvailable = await sharing.isAvailable(film),
             exchange(&wasAvailable, with: isAvailable), !isAvailable

@@ -1,0 +1,6 @@
+// Browser features that the DOM declarations of TypeScript 4.8 lack.
+interface HTMLVideoElement {
+  requestVideoFrameCallback(
+    callback: (now: number, frame: { mediaTime: number, expectedDisplayTime: number }) => void): number;
+  webkitEnterFullscreen(): void;
+}

@@ -1,0 +1,82 @@
+// Chat and files, for the owner and guests alike.
+import { post, upload } from "./api.js";
+import { byId, handler, html, item, renderList, setText } from "./dom.js";
+
+/**
+ * @typedef {{id: string, kind: string, from: string, text: string}} ChatLine
+ * @typedef {{id: string, name: string, from: string, bytes: number, bytesDone: number,
+ *   isFolder: boolean, state: string, failure?: string}} SharedFile
+ */
+
+/** @type {Record<string, string>} */
+const PRESENCE = { joined: "joined", left: "left", away: "is away", returned: "is back" };
+
+/** The files to download as soon as the node has them. */
+const requested = new Set();
+
+/** @param {number} bytes */
+function formatSize(bytes) {
+  const power = Math.min(Math.floor(Math.log10(bytes || 1) / 3), 3);
+  return `${(bytes / 1000 ** power).toFixed(power ? 1 : 0)} ${["B", "kB", "MB", "GB"][power]}`;
+}
+
+/** @param {ChatLine[]} lines */
+export function showChat(lines) {
+  const log = byId("chat", HTMLElement);
+  const isAtEnd = log.scrollHeight - log.scrollTop - log.clientHeight < 30;
+  renderList("chat", lines, ({ kind, from, text }) => (kind === "chat"
+    ? html("p", {}, html("b", {}, from), " ", text)
+    : html("p", { className: "muted" }, `${from} ${PRESENCE[kind]}`)));
+  if (isAtEnd) log.scrollTop = log.scrollHeight;
+}
+
+/** @param {SharedFile} file */
+function fileControl({ id, name, bytes, bytesDone, isFolder, state }) {
+  if (isFolder) return html("small", {}, "Folder: use “huddle files get”");
+  if (state === "waiting") return html("small", {}, "Waiting for the sender");
+  if (state === "receiving") return html("progress", { max: bytes || 1, value: bytesDone });
+  const link = html("a", { href: `files/${id}`, download: name }, "Download");
+  link.setAttribute("aria-label", `Download ${name}`);
+  if (state !== "complete") {
+    link.onclick = handler(() => {
+      requested.add(id);
+      return post("fetch", { file: id });
+    });
+  } else if (requested.delete(id)) {
+    link.click();
+  }
+  return link;
+}
+
+/** @param {SharedFile[]} files */
+export function showFiles(files) {
+  renderList("files", files, (file) => {
+    const failure = file.state === "failed" ? ` · failed${file.failure ? `: ${file.failure}` : ""}` : "";
+    return item(file.name, `${formatSize(file.bytes)} from ${file.from}${failure}`, fileControl(file));
+  });
+}
+
+const message = byId("message", HTMLInputElement);
+byId("say", HTMLFormElement).onsubmit = handler(async () => {
+  const text = message.value;
+  message.value = "";
+  const { missed } = await post("chat", { text }).catch((error) => {
+    message.value = text + message.value;
+    throw error;
+  });
+  if (missed.length) throw new Error(`your message did not reach ${missed.join(", ")}`);
+});
+
+const picker = byId("upload", HTMLInputElement);
+byId("choose", HTMLElement).onclick = () => picker.click();
+picker.onchange = handler(async () => {
+  const files = [...picker.files || []];
+  picker.value = "";
+  try {
+    for (const file of files) {
+      await upload(file, (fraction) => setText("upload-status", `${file.name}: ${Math.floor(fraction * 100)} %`));
+    }
+  } finally {
+    setText("upload-status", "");
+  }
+});

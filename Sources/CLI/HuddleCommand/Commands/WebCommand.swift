@@ -1,0 +1,115 @@
+import Huddle
+import HuddleConsole
+import HuddleControl
+import HuddleWeb
+
+/// `huddle web`: serves the running node's room to browsers.
+enum WebCommand {
+    @MainActor
+    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        let port: UInt16 = try invocation.number("--port", in: 0...UInt16.max) ?? 0
+        let seconds: Int = try InviteCommand.lifetime(invocation) ?? 12 * 3600
+        let guests: Endpoint? = try invocation.guestEndpoint(enabledBy: "--lan", ["--interface"])
+        let status: Status = try invocation.ask(.status).decode()
+        let socket: String = try ControlSocketPath.path(invocation)
+        let site: WebSite = try WebSite(
+            owner: (Endpoint(loopbackPort: port), socket),
+            guests: guests,
+            places: ControlSocketPath.places(),
+            lifetime: .seconds(seconds)
+        )
+        let ending: Ending = Ending()
+        ending.followSignals()
+        site.start(name: status.node.name) {
+            guard !invocation.wantsJSON else { return Terminal.print(site.json.description) }
+            Terminal.print(
+                "Open this link on this machine. It controls your node, so keep it to yourself:"
+            )
+            Terminal.print("    \(Style.bold(site.ownerURL ?? ""))")
+            if guests != nil { Terminal.print(site.guestInstructions) }
+        } log: {
+            Terminal.log("huddle: \($0.printable)")
+        } invite: {
+            let request: Request = .openInvite(seconds: 60, isForProgram: true)
+            let invite: InviteInfo = try ControlClient(path: socket).ask(
+                request,
+                within: .seconds(3)
+            ).decode()
+            return (invite.link, invite.interfaces.map(Set.init))
+        }
+        let code: Int32 = await ending.wait()
+        await site.stop()
+        return code
+    }
+}
+
+extension WebSite {
+    /// `url` is the owner's link, or the guests' if there is no owner's page.
+    var json: JSON {
+        .record([
+            "url": (ownerURL ?? guestURL).map(JSON.string), "guestURL": guestURL.map(JSON.string),
+            "fingerprint": fingerprint.map(JSON.string), "secondsLeft": .integer(secondsLeft),
+        ])
+    }
+
+    var guestInstructions: String {
+        let link: String = guestURL ?? ""
+        var lines: [String] = ["Guests open this link in a browser:", "    \(Style.bold(link))"]
+        if let code = QRCode(encoding: link), code.columns <= terminalWidth() {
+            lines.append(Terminal.hasColor ? code.text : code.plainText)
+        }
+        lines.append(
+            fingerprint.map {
+                "If the browser warns about the certificate, check its SHA-256 fingerprint:\n    \($0)"
+            }
+                ?? Style.yellow(
+                    "Plain HTTP: others on this network can read the traffic and take the link."
+                )
+        )
+        return lines.joined(separator: "\n")
+    }
+}
+
+let guestOptions: [OptionSpecification] = [
+    .value("--guest-port", "PORT", "TCP port for guests (default: 18526, or any if that is taken)"),
+    .value("--guest-host", "NAME", "host name in the guest link (default: this machine's address)"),
+    .value("--cert", "FILE", "serve guests with this PEM certificate, not a self-signed one"),
+    .value("--key", "FILE", "the private key of --cert"),
+    .flag("--plain-http", "serve guests without encryption"),
+]
+
+extension Invocation {
+    /// Where guests connect, or `nil` without `flag`.
+    ///
+    /// `others` are further options that require the flag.
+    func guestEndpoint(enabledBy flag: String, _ others: [String] = []) throws(Failure) -> Endpoint?
+    {
+        guard has(flag) else {
+            guard let stray = (guestOptions.map(\.name) + others).first(where: has) else {
+                return nil
+            }
+            throw .usage("\(stray) requires \(flag)", command: command.name)
+        }
+        let host: String? = value("--guest-host")
+        guard host.map({ $0.wholeMatch(of: /[A-Za-z0-9.-]{1,253}/) != nil }) != false else {
+            throw .usage("--guest-host takes a host name or an IPv4 address", command: command.name)
+        }
+        let certificate: Certificate? =
+            switch (value("--cert"), value("--key"), has("--plain-http")) {
+            case (nil, nil, true): nil
+            case (nil, nil, false): try Certificate(selfSignedIn: ControlSocketPath.places())
+            case (let chain?, let key?, false): try Certificate(chainFile: chain, keyFile: key)
+            default:
+                throw .usage(
+                    "give --cert and --key together, and without --plain-http",
+                    command: command.name
+                )
+            }
+        return try Endpoint(
+            interfaces: has("--loopback") ? ["lo"] : interfaces(),
+            port: number("--guest-port", in: 0...UInt16.max),
+            host: host,
+            certificate: certificate
+        )
+    }
+}

@@ -1,0 +1,78 @@
+import Huddle
+import HuddleConsole
+import HuddleControl
+import MeshCrypto
+import MeshStore
+import MeshWire
+
+/// The room member that acts for browsers.
+///
+/// It has a temporary identity of its own. Guests therefore see only what any member sees, cannot
+/// touch the owner's node, and never count as a session's lead.
+@MainActor
+final class GatewayNode {
+    private let room: Room
+    private let control: ControlServer
+
+    private var tasks: [Task<Void, Never>] = []
+    /// The names to show to the members.
+    var guests: [String] = []
+
+    var hasLeft: Bool { get async { await room.node.room == nil } }
+
+    init(
+        name: String,
+        invitation: WebSite.ProgramInvitation,
+        folder: FilePath,
+        socket: String,
+        playback: PlaybackBridge
+    ) async throws {
+        var configuration: NodeConfiguration = NodeConfiguration(
+            name: SafeText.clean(name, toBytes: Profile.nameBytes - 4) + "-web",
+            places: Places(below: "\(folder)/node")
+        )
+        (configuration.isEphemeral, configuration.device) = (true, .server)
+        configuration.interfaces = invitation.interfaces
+        if InviteLink(invitation.link)?.addresses.first?.isLoopback == true {
+            configuration.reach = .loopback
+        }
+        let node: Node = try await Node.start(configuration)
+        do {
+            room = try await node.join(Invitation(invitation.link))
+
+            let accept: AcceptPolicy = AcceptPolicy(
+                mode: .ask,
+                folder: folder / FilePath("received")
+            )
+            control = try ControlServer(
+                node: node,
+                path: socket,
+                version: "",
+                accept: accept,
+                onNotice: { _ in },
+                onDown: {}
+            )
+            try await control.start()
+        } catch {
+            await node.stop()
+            throw error
+        }
+        tasks = [
+            Task { await playback.run(in: room) }, Task { await publishGuests() },
+
+        ]
+    }
+
+    private func publishGuests() async {
+        repeat {
+            try? await control.setGuests(guests)
+        } while (try? await Task.sleep(for: .milliseconds(250))) != nil
+    }
+
+    func stop() async {
+        for task in tasks { task.cancel() }
+        await room.node.stop()
+        await control.stop()
+        for task in tasks { await task.value }
+    }
+}

@@ -1,0 +1,147 @@
+import Glibc
+package import Huddle
+package import HuddleConsole
+import HuddleControl
+import MeshNet
+import MeshStore
+import MeshWire
+import Synchronization
+
+/// The room's web page: a listener for the owner, one for guests, and the node that acts for them.
+@MainActor
+package final class WebSite {
+    /// An invitation for a temporary node, and the interfaces that it must keep to.
+    package typealias ProgramInvitation = (link: String, interfaces: Set<String>?)
+    private typealias Listener = (endpoint: Endpoint, server: HTTPServer, monitor: NodeMonitor)
+
+    private let lifetime: Duration
+    private let access: SharedTokens
+    private let spool: FileSpool
+    private let playback: PlaybackBridge
+    private let gatewaySocket: String
+    private var owner: Listener?
+    private var guests: Listener?
+    private var gateway: GatewayNode?
+    private var supervisor: Task<Void, Never>?
+
+    /// Starts to listen.
+    ///
+    /// `owner` names the control socket of the node that the owner's page shows.
+    package init(
+        owner: (endpoint: Endpoint, socket: String)?,
+        guests: Endpoint?,
+        places: Places,
+        lifetime: Duration = .seconds(12 * 3600)
+    ) throws(Failure) {
+        (self.lifetime, access, spool) = (
+            lifetime, SharedTokens(lifetime: lifetime), FileSpool(in: places)
+        )
+        gatewaySocket = "\(places.runtime)/web-\(getpid()).sock"
+        let ownerMonitor: NodeMonitor = NodeMonitor(socket: owner?.socket ?? "", isForOwner: true)
+        let guestMonitor: NodeMonitor = NodeMonitor(socket: gatewaySocket, isForOwner: false)
+        playback = PlaybackBridge(spool: spool, feeds: [ownerMonitor.feed, guestMonitor.feed])
+        self.owner = try listen(at: owner?.endpoint, ownerMonitor)
+        self.guests = try listen(at: guests, guestMonitor)
+    }
+
+    package var ownerURL: String? { url(of: owner, token: access.tokens.withLock(\.owner)) }
+    package var guestURL: String? { url(of: guests, token: access.tokens.withLock(\.link)) }
+    package var fingerprint: String? { guests?.endpoint.certificate?.fingerprint }
+    package var secondsLeft: Int64 {
+        (access.tokens.withLock(\.expiry) - SystemClock.now()).components.seconds
+    }
+
+    package func revokeGuests() { access.tokens.withLock { $0.revoke(guest: nil) } }
+
+    /// Keeps the gateway in the room until ``stop()``.
+    ///
+    /// Calls `onNewLinks` at first, and when a link is replaced.
+    package func start(
+        name: String,
+        onNewLinks: @escaping () -> Void,
+        log: @escaping (String) -> Void,
+        invite: @escaping () async throws -> ProgramInvitation
+    ) {
+        supervisor = Task {
+            var (link, failure): (String?, String?) = (nil, nil)
+            repeat {
+                do {
+                    try await updateGateway(name: name, invite: invite)
+                    failure = nil
+                } catch {
+                    let message: String = (error as? Failure)?.message ?? "\(error)"
+                    if exchange(&failure, with: message) != message, !Task.isCancelled {
+                        log("cannot enter the room for browsers: \(message); retrying")
+                    }
+                }
+                let current: String = access.tokens.withLock {
+                    if SystemClock.now() >= $0.expiry { $0 = AccessTokens(lifetime: lifetime) }
+                    return $0.link
+                }
+                if exchange(&link, with: current) != current { onNewLinks() }
+                publishAccess()
+            } while (try? await Task.sleep(for: .milliseconds(failure == nil ? 250 : 1000))) != nil
+        }
+    }
+
+    package func stop() async {
+        supervisor?.cancel()
+        await supervisor?.value
+        await gateway.take()?.stop()
+        spool.folder.remove()
+    }
+
+    private func listen(at endpoint: Endpoint?, _ monitor: NodeMonitor) throws(Failure) -> Listener?
+    {
+        guard let endpoint else { return nil }
+        let actions: Actions = Actions(
+            monitor: monitor,
+            access: access,
+            spool: spool,
+            playback: playback
+        )
+        let router: Router = Router(endpoint, actions: actions)
+        let server: HTTPServer = try endpoint.listen { router.handle($0) }
+        monitor.start()
+        return (endpoint, server, monitor)
+    }
+
+    private func url(of listener: Listener?, token: String) -> String? {
+        listener.map { $0.endpoint.url(port: $0.server.port, token: token) }
+    }
+
+    /// Without guests, the gateway would only clutter the mesh, unless there is a film to stream.
+    private func updateGateway(
+        name: String,
+        invite: () async throws -> ProgramInvitation
+    ) async throws {
+        let isNeeded: Bool = guests != nil || owner?.monitor.isFilmPlaying == true
+        let hasLeft: Bool = await gateway?.hasLeft == true || owner?.monitor.takeDeparture() == true
+        // Guests were invited to one room only.
+        if hasLeft, guests != nil { revokeGuests() }
+        if hasLeft || !isNeeded { await gateway.take()?.stop() }
+        if gateway == nil, isNeeded {
+            gateway = try await GatewayNode(
+                name: name,
+                invitation: invite(),
+                folder: spool.folder,
+                socket: gatewaySocket,
+                playback: playback
+            )
+        }
+        gateway?.guests = access.tokens.withLock { $0.guestNames(onlyPresent: true) }
+    }
+
+    private func publishAccess() {
+        guard let owner, let guestURL else { return }
+        let names: [String] = access.tokens.withLock { $0.guestNames(onlyPresent: false) }
+        owner.monitor.feed.publish(
+            "access",
+            .record([
+                "url": .string(guestURL),
+                "qr": JSON(encoding: QRCode(encoding: guestURL)?.rows ?? []),
+                "fingerprint": fingerprint.map(JSON.string), "guests": JSON(encoding: names),
+            ])
+        )
+    }
+}
