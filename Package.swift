@@ -154,11 +154,9 @@ let package = Package(
         layer(
             "CLI/HuddleWeb",
             [
-                "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleConsole",
-                "HuddleControl",
-                "HuddleMedia", "Huddle", "MeshPlayback", "MeshTimeline", "MeshContent",
-                "MeshCrypto",
-                "MeshNet", "MeshStore", "MeshWire",
+                "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleControl", "Huddle",
+                "HuddleConsole", "HuddleMedia", "MeshPlayback", "MeshTimeline", "MeshContent",
+                "MeshCrypto", "MeshEngine", "MeshNet", "MeshStore", "MeshWire",
             ]
         ),
         layer(

@@ -11,7 +11,7 @@ enum Layers {
         "HuddleWeb": [
             "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleConsole", "HuddleControl",
             "HuddleMedia", "Huddle", "MeshPlayback", "MeshTimeline", "MeshContent", "MeshCrypto",
-            "MeshNet", "MeshStore", "MeshWire",
+            "MeshEngine", "MeshNet", "MeshStore", "MeshWire",
         ],
         "CLinux": [],
         "CMicrohttpd": [],

@@ -93,6 +93,7 @@ extension ControlServer {
             throw HuddleError.noRoom
         }
         let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone())
+        leftRoom = await roomID()
         let kept: String? = try await node.leaveRoom()
         if case .failure(var failure as ControlFailure) = removal {
             failure.message = "left the room, but \(failure.message)"

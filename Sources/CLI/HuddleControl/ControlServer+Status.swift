@@ -40,7 +40,8 @@ extension ControlServer {
             isCloned: status.replacedAt.flatMap {
                 status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
             },
-            admitsAnyKey: node.admitsAnyKey ? true : nil
+            admitsAnyKey: node.admitsAnyKey ? true : nil,
+            leftRoom: leftRoom
         )
     }
 
@@ -93,8 +94,13 @@ extension ControlServer {
             state: node.stateDigest.map { hexadecimal($0.bytes) },
             members: members,
             isUnused: isRoomUnused() ? true : nil,
-            id: room.shared.playback.fingerprint(of: []).map { hexadecimal($0.bytes.prefix(8)) }
+            id: roomID()
         )
+    }
+
+    /// A hash, because the room's own identifier serves as a key.
+    func roomID() async -> String? {
+        await node.room?.shared.playback.fingerprint(of: []).map { hexadecimal($0.bytes.prefix(8)) }
     }
 
     /// Why the room is left, if it was not this node's wish.

@@ -23,6 +23,7 @@ package actor ControlServer {
     private var nextWatch = 1
     /// The room that `huddle up` made because there was none, until it gives way to an invitation.
     var unusedRoom: String?
+    var leftRoom: String?
     let started: Instant
     /// Called when somebody asks the node to stop.
     let onDown: @Sendable () -> Void

@@ -81,6 +81,8 @@ package struct Status: Codable, Sendable {
     package var isCloned: Bool?
     /// Present if the room's secret alone admits a key.
     package var admitsAnyKey: Bool?
+    /// The `id` of the last room that this process has left on request.
+    package var leftRoom: String?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import MeshCrypto
+import MeshEngine
 import MeshStore
 import MeshWire
 
@@ -18,7 +19,9 @@ final class GatewayNode {
     /// The names to show to the members.
     var guests: [String] = []
 
-    var hasLeft: Bool { get async { await room.node.room == nil } }
+    var hasLeft: Bool {
+        get async { await ![.connecting, .joined].contains(room.node.status.phase) }
+    }
 
     init(
         name: String,
@@ -57,10 +60,7 @@ final class GatewayNode {
             await node.stop()
             throw error
         }
-        tasks = [
-            Task { await playback.run(in: room) }, Task { await publishGuests() },
-
-        ]
+        tasks = [Task { await playback.run(in: room) }, Task { await publishGuests() }]
     }
 
     private func publishGuests() async {

@@ -52,7 +52,10 @@ final class NodeMonitor: Sendable {
         while true {
             let status: Status = try client.ask(.status, within: .seconds(3)).decode()
             membership.withLock {
-                guard status.room?.phase != .connecting, $0.room != status.room?.id else { return }
+                // A node that is starting or stopping reports no room either.
+                guard status.room?.id != nil || status.leftRoom == $0.room,
+                    $0.room != status.room?.id
+                else { return }
                 $0 = (status.room?.id, $0.hasLeft || $0.room != nil)
             }
             let films: SessionInfo? = status.sessions.first {

@@ -127,21 +127,3 @@ struct Actions: Sendable {
         try ControlClient(path: monitor.socket).ask(request, within: timeout)
     }
 }
-
-/// Runs asynchronous work from a thread that may block.
-func blocking<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) throws -> Value
-{
-    let done: DispatchSemaphore = DispatchSemaphore(value: 0)
-    let result: Mutex<Result<Value, any Error>> = Mutex(.failure(CancellationError()))
-    Task {
-        do {
-            let value: Value = try await work()
-            result.withLock { $0 = .success(value) }
-        } catch {
-            result.withLock { $0 = .failure(error) }
-        }
-        done.signal()
-    }
-    done.wait()
-    return try result.withLock { try $0.get() }
-}
