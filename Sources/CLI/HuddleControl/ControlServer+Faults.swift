@@ -114,10 +114,13 @@ extension ControlServer {
     func member(_ text: String, includingPrograms: Bool = true) async throws -> NodeID {
         if let node = NodeID(fingerprint: text) { return node }
         let wanted = text.uppercased()
-        let named = await node.members.filter {
+        var named = await node.members.filter {
             ($0.name == text || wanted.count >= 4 && $0.node.fingerprint.hasPrefix(wanted))
                 && (includingPrograms || !$0.hasTemporaryKey)
         }
+        // A node's programs often share its name.
+        let keys: [NodeID?] = named.filter { !$0.isLocal }.map(\.node)
+        named.removeAll { keys.contains($0.owner) }
         if named.count == 1, !named[0].isLocal { return named[0].node }
         let problem: String =
             switch named.count {

@@ -44,10 +44,28 @@ async function enter() {
   showBanner("This link has expired or was revoked. Ask the host for a new one.");
 }
 
+/** @param {string} token */
+function remember(token) {
+  try {
+    localStorage.setItem("guest", JSON.stringify([location.pathname, token]));
+  } catch (error) {
+    // Without storage, a guest who opens the link again has to join again.
+  }
+}
+
+/** Resolves to whether this browser has joined with this link before, and may continue. */
+async function resume() {
+  const [link, token] = JSON.parse(localStorage.getItem("guest") || "[]");
+  if (link !== location.pathname || !(await fetch(`/${token}/identity`)).ok) return false;
+  history.replaceState(null, "", `/${token}/`);
+  return true;
+}
+
 joinForm.onsubmit = handler(async () => {
   unlockSound();
   const { token } = await post("join", { name: byId("name", HTMLInputElement).value.trim() });
   // From here on, requests and reloads use the guest's personal token.
+  remember(token);
   history.replaceState(null, "", `/${token}/`);
   await enter();
 });
@@ -55,7 +73,7 @@ joinForm.onsubmit = handler(async () => {
 request("identity").then(async (response) => {
   const { role } = await response.json();
   for (const panel of document.querySelectorAll("[data-owner]")) panel.toggleAttribute("hidden", role !== "owner");
-  if (role !== "visitor") return enter();
+  if (role !== "visitor" || await resume().catch(() => false)) return enter();
   joinForm.hidden = false;
   byId("name", HTMLElement).focus();
 }).catch((error) => showBanner(`Cannot load the page: ${error.message}.`));

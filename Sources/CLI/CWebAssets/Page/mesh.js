@@ -1,6 +1,6 @@
 // The owner's panels: links, elections, faults, shared state and invitations.
 import { post } from "./api.js";
-import { byId, handler, html, item, renderList, svg } from "./dom.js";
+import { byId, handler, html, item, renderList, setText, svg } from "./dom.js";
 
 /**
  * The control socket's responses, as far as the page uses them.
@@ -8,9 +8,9 @@ import { byId, handler, html, item, renderList, svg } from "./dom.js";
  * @typedef {Member & {state: string, via: string | null, address: string | null,
  *   rttMilliseconds?: number, lossPercent?: number}} Peer
  * @typedef {{epoch?: string, members?: Member[], suspended?: {have: number, need: number}}} Room
- * @typedef {{activity: string, title?: string, participants: {name: string}[]}} Session
+ * @typedef {{activity: string, title?: string, participants: {name: string, label?: string}[]}} Session
  * @typedef {{number: number, peer?: string, conditions?: string}} Fault
- * @typedef {{room: Room | null, sessions: Session[], faults?: {active: Fault[]}}} Status
+ * @typedef {{room: Room | null, sessions: Session[], invites: string[], faults?: {active: Fault[]}}} Status
  * @typedef {{value: unknown, author: string | null}} ConflictSide
  */
 
@@ -21,6 +21,7 @@ const SAMPLES = 120;
 let samples = [];
 /** @type {{time: string, text: string}[]} */
 let elections = [];
+let invitation = { slot: "", wasOpen: false };
 
 /** @param {string} activity */
 const activityName = (activity) => activity.replace(/^huddle\./, "");
@@ -80,6 +81,15 @@ function noteLeader({ epoch, members = [], suspended }) {
 /** @param {{status: Status, peers: Peer[]}} mesh */
 export function showMesh({ status, peers }) {
   const room = status.room || {};
+  for (const list of [room.members || [], peers]) {
+    const names = list.map(({ name }) => name);
+    for (const member of list) {
+      if (names.indexOf(member.name) === names.lastIndexOf(member.name)) continue;
+      member.name += ` (${member.fingerprint.slice(0, 8)})`;
+    }
+  }
+  if (status.invites.includes(invitation.slot)) invitation.wasOpen = true;
+  else if (invitation.wasOpen) setText("invitation", "The invitation was used, or is no longer valid.");
   samples = [...samples.slice(1 - SAMPLES), peers];
   drawGraph(room.members || [], peers);
   noteLeader(room);
@@ -95,7 +105,7 @@ export function showMesh({ status, peers }) {
     .map(({ peer, conditions }) => `${peer || "All links"}: ${conditions || "cut"}`);
   renderList("faults", faults, (text) => html("li", { className: "bad" }, text));
   renderList("sessions", status.sessions, ({ activity, title, participants }) => item(
-    title || activityName(activity), participants.map(({ name }) => name).join(", ") || "no participants"));
+    title || activityName(activity), participants.map((one) => one.label || one.name).join(", ") || "no participants"));
 }
 
 /** @param {{activity: string, key: string, value: string}[]} values */
@@ -140,6 +150,7 @@ byId("cut", HTMLElement).onclick = handler(() => setFault());
 byId("clear", HTMLElement).onclick = handler(() => post("clearFaults"));
 byId("invite", HTMLElement).onclick = handler(async () => {
   const { code, qr } = await post("invite");
+  invitation = { slot: code.slice(0, 2), wasOpen: false };
   byId("invitation", HTMLElement).replaceChildren(
     html("p", {}, "Valid for one machine and ten minutes: ", html("code", {}, `huddle join ${code}`)), qrCode(qr));
 });

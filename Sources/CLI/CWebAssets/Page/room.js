@@ -32,7 +32,7 @@ export function showChat(lines) {
 
 /** @param {SharedFile} file */
 function fileControl({ id, name, bytes, bytesDone, isFolder, state }) {
-  if (isFolder) return html("small", {}, "Folder: use “huddle files get”");
+  if (isFolder) return html("small", {}, "Browsers cannot download folders");
   if (state === "waiting") return html("small", {}, "Waiting for the sender");
   if (state === "receiving") return html("progress", { max: bytes || 1, value: bytesDone });
   const link = html("a", { href: `files/${id}`, download: name }, "Download");
@@ -52,7 +52,8 @@ function fileControl({ id, name, bytes, bytesDone, isFolder, state }) {
 export function showFiles(files) {
   renderList("files", files, (file) => {
     const failure = file.state === "failed" ? ` · failed${file.failure ? `: ${file.failure}` : ""}` : "";
-    return item(file.name, `${formatSize(file.bytes)} from ${file.from}${failure}`, fileControl(file));
+    const sender = file.from || "an absent member";
+    return item(file.name, `${formatSize(file.bytes)} from ${sender}${failure}`, fileControl(file));
   });
 }
 

@@ -13,7 +13,8 @@ enum WebCommand {
         let status: Status = try invocation.ask(.status).decode()
         let socket: String = try ControlSocketPath.path(invocation)
         let site: WebSite = try WebSite(
-            owner: (Endpoint(loopbackPort: port), socket),
+            socket: socket,
+            owner: Endpoint(loopbackPort: port),
             guests: guests,
             places: ControlSocketPath.places(),
             lifetime: .seconds(seconds)
@@ -54,18 +55,19 @@ extension WebSite {
 
     var guestInstructions: String {
         let link: String = guestURL ?? ""
-        var lines: [String] = ["Guests open this link in a browser:", "    \(Style.bold(link))"]
+        let caution: String =
+            fingerprint.map {
+                "If a browser warns about the certificate, compare this SHA-256 fingerprint:\n    \($0)"
+            }
+            ?? Style.yellow(
+                "Plain HTTP: others on this network can read the traffic and take the link."
+            )
+        var lines: [String] = [
+            caution, "Guests open this link in a browser:", "    \(Style.bold(link))",
+        ]
         if let code = QRCode(encoding: link), code.columns <= terminalWidth() {
             lines.append(Terminal.hasColor ? code.text : code.plainText)
         }
-        lines.append(
-            fingerprint.map {
-                "If the browser warns about the certificate, check its SHA-256 fingerprint:\n    \($0)"
-            }
-                ?? Style.yellow(
-                    "Plain HTTP: others on this network can read the traffic and take the link."
-                )
-        )
         return lines.joined(separator: "\n")
     }
 }

@@ -7,7 +7,7 @@ struct TerminalKeys {
         "Space: play or pause for everyone", "Left, Right, Down, Up: seek by 5 s or 60 s",
         "[ ] Backspace: slower, faster, normal speed", "< >: previous or next item",
         ", .: step one frame", "Ctrl+Z (terminal: u): undo the last seek", "P: pause for you only",
-        "Enter: chat", "q: quit", "i: invite; X: revoke the browser link",
+        "Enter: chat", "q: quit", "i: invite; X: remove browser guests",
     ]
 
     private static let keys: [String: WatchWish] = [

@@ -15,7 +15,12 @@ enum WatchCommand {
             throw Failure(error)
         }
         let web: WebSite? = try plan.guests.map { guests throws(Failure) in
-            try WebSite(owner: nil, guests: guests, places: ControlSocketPath.places())
+            try WebSite(
+                socket: plan.invitation == nil ? ControlSocketPath.path(invocation) : nil,
+                owner: nil,
+                guests: guests,
+                places: ControlSocketPath.places()
+            )
         }
         let place = try await WatchRoom.enter(plan)
         do {

@@ -46,7 +46,7 @@ final class WatchInput: Sendable {
             } else if !line.isEmpty {
                 Terminal.log(
                     "huddle: invalid command '\(line.printable)'; use play, pause, seek "
-                        + "SECONDS, rate FACTOR (0.0625 to 16), next, previous, undo, chat TEXT, invite or quit"
+                        + "SECONDS, rate FACTOR (0.0625 to 16), next, previous, undo, chat TEXT, invite, revoke or quit"
                 )
             }
         }

@@ -53,6 +53,9 @@ extension Watcher {
     }
 
     func serveBrowsers() {
+        if web != nil, !plan.shares, !plan.targets.isEmpty {
+            screen.note("browsers can play the film only if a viewer uses --share", style: .yellow)
+        }
         web?.start(
             name: plan.name,
             onNewLinks: showGuestLink,
@@ -83,7 +86,9 @@ extension Watcher {
             // Not renewed by itself: whoever guesses would get as many tries as they like.
             case .inviteBurned(_, let reason):
                 screen.note("the code is no longer valid: \(reason); press i for a new one")
-            case .left: ending.end(ExitCode.success)
+            case .left:
+                screen.note("this viewer is no longer a member of the room", style: .yellow)
+                ending.end(ExitCode.success)
             default: break
             }
         }

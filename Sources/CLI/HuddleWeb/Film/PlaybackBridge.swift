@@ -30,7 +30,7 @@ final class PlaybackBridge {
         repeat {
             for session in await room.sessions
             where await room.node.activity(of: session.id) == "huddle.\(SharedFilms.sessionName)" {
-                guard await hasViewers(session),
+                guard await firstViewer(in: session) != nil,
                     let sharing = try? await FileSharing(SharedFilms.sessionName, in: room)
                 else { continue }
                 await follow(sharing)
@@ -79,8 +79,9 @@ final class PlaybackBridge {
         )
     }
 
-    private func hasViewers(_ session: Session) async -> Bool {
-        await session.participants.contains { $0.isPresent && $0.profile.device != .server }
+    private func firstViewer(in session: Session) async -> ParticipantID? {
+        await session.participants.first { $0.isPresent && $0.profile.device != .server }?
+            .participantID
     }
 
     private func follow(_ sharing: FileSharing) async {
@@ -94,7 +95,11 @@ final class PlaybackBridge {
             }
         }
         // The clock is slewed continuously, so the timeline is published again at intervals.
-        while await hasViewers(session), await session.localParticipant != nil {
+        while let viewer = await firstViewer(in: session), await session.localParticipant != nil {
+            // An inherited lead would leave nobody in control.
+            if await session.lead?.node == session.node.id {
+                try? await session.giveLead(to: viewer)
+            }
             await open(view?.state.current, from: films)
             publish()
             if let view { await report(view, to: session.playback) }

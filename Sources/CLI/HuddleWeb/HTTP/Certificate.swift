@@ -21,7 +21,7 @@ package struct Certificate: Sendable {
         (chain, key) = (try Self.read(chainFile), try Self.read(keyFile))
         var digest: [UInt8] = Array(repeating: 0, count: 32)
         let code: Int32 = unsafe huddle_tls_inspect(chain, key, &digest)
-        try Self.check(code, "cannot use the certificate \(chainFile) with the key \(keyFile)")
+        try Self.check(code, "\(chainFile) and \(keyFile) are not a PEM certificate and its key")
         fingerprint = digest.map { hexadecimal([$0]).uppercased() }.joined(separator: ":")
     }
 

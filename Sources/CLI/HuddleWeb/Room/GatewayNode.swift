@@ -8,8 +8,8 @@ import MeshWire
 
 /// The room member that acts for browsers.
 ///
-/// It has a temporary identity of its own. Guests therefore see only what any member sees, cannot
-/// touch the owner's node, and never count as a session's lead.
+/// It has a temporary identity of its own. Guests therefore see only what any member sees, and
+/// cannot touch the owner's node.
 @MainActor
 final class GatewayNode {
     private let room: Room

@@ -47,7 +47,7 @@ struct AccessTokens {
         guard (1...GuestList.nameBytes).contains(name.utf8.count), name == name.printable,
             !name.allSatisfy(\.isWhitespace)
         else {
-            throw HTTPError(400, "a name must be 1 to 64 bytes long, without control characters")
+            throw HTTPError(400, "enter a name of at most 64 bytes, without control characters")
         }
         let present: [String] = guestNames(onlyPresent: true)
         guard !present.contains(name) else { throw HTTPError(409, "that name is taken") }

@@ -12,12 +12,13 @@ import Synchronization
 package final class WebSite {
     /// An invitation for a temporary node, and the interfaces that it must keep to.
     package typealias ProgramInvitation = (link: String, interfaces: Set<String>?)
-    private typealias Listener = (endpoint: Endpoint, server: HTTPServer, monitor: NodeMonitor)
+    private typealias Listener = (endpoint: Endpoint, server: HTTPServer)
 
     private let lifetime: Duration
     private let access: SharedTokens
     private let spool: FileSpool
     private let playback: PlaybackBridge
+    private let host: NodeMonitor
     private let gatewaySocket: String
     private var owner: Listener?
     private var guests: Listener?
@@ -26,9 +27,10 @@ package final class WebSite {
 
     /// Starts to listen.
     ///
-    /// `owner` names the control socket of the node that the owner's page shows.
+    /// `socket` is the control socket of the host's node, which the owner's page shows.
     package init(
-        owner: (endpoint: Endpoint, socket: String)?,
+        socket: String?,
+        owner: Endpoint?,
         guests: Endpoint?,
         places: Places,
         lifetime: Duration = .seconds(12 * 3600)
@@ -37,11 +39,13 @@ package final class WebSite {
             lifetime, SharedTokens(lifetime: lifetime), FileSpool(in: places)
         )
         gatewaySocket = "\(places.runtime)/web-\(getpid()).sock"
-        let ownerMonitor: NodeMonitor = NodeMonitor(socket: owner?.socket ?? "", isForOwner: true)
+        host = NodeMonitor(socket: socket ?? "", isForOwner: true)
         let guestMonitor: NodeMonitor = NodeMonitor(socket: gatewaySocket, isForOwner: false)
-        playback = PlaybackBridge(spool: spool, feeds: [ownerMonitor.feed, guestMonitor.feed])
-        self.owner = try listen(at: owner?.endpoint, ownerMonitor)
+        playback = PlaybackBridge(spool: spool, feeds: [host.feed, guestMonitor.feed])
+        self.owner = try listen(at: owner, host)
         self.guests = try listen(at: guests, guestMonitor)
+        if socket != nil { host.start() }
+        if guests != nil { guestMonitor.start() }
     }
 
     package var ownerURL: String? { url(of: owner, token: access.tokens.withLock(\.owner)) }
@@ -78,7 +82,11 @@ package final class WebSite {
                     if SystemClock.now() >= $0.expiry { $0 = AccessTokens(lifetime: lifetime) }
                     return $0.link
                 }
-                if exchange(&link, with: current) != current { onNewLinks() }
+                if link != current {
+                    if link != nil { log("the previous link has expired or was revoked") }
+                    link = current
+                    onNewLinks()
+                }
                 publishAccess()
             } while (try? await Task.sleep(for: .milliseconds(failure == nil ? 250 : 1000))) != nil
         }
@@ -102,8 +110,7 @@ package final class WebSite {
         )
         let router: Router = Router(endpoint, actions: actions)
         let server: HTTPServer = try endpoint.listen { router.handle($0) }
-        monitor.start()
-        return (endpoint, server, monitor)
+        return (endpoint, server)
     }
 
     private func url(of listener: Listener?, token: String) -> String? {
@@ -115,8 +122,8 @@ package final class WebSite {
         name: String,
         invite: () async throws -> ProgramInvitation
     ) async throws {
-        let isNeeded: Bool = guests != nil || owner?.monitor.isFilmPlaying == true
-        let hasLeft: Bool = await gateway?.hasLeft == true || owner?.monitor.takeDeparture() == true
+        let isNeeded: Bool = guests != nil || host.isFilmPlaying
+        let hasLeft: Bool = await gateway?.hasLeft == true || host.takeDeparture()
         // Guests were invited to one room only.
         if hasLeft, guests != nil { revokeGuests() }
         if hasLeft || !isNeeded { await gateway.take()?.stop() }
@@ -133,9 +140,9 @@ package final class WebSite {
     }
 
     private func publishAccess() {
-        guard let owner, let guestURL else { return }
+        guard let guestURL else { return }
         let names: [String] = access.tokens.withLock { $0.guestNames(onlyPresent: false) }
-        owner.monitor.feed.publish(
+        host.feed.publish(
             "access",
             .record([
                 "url": .string(guestURL),

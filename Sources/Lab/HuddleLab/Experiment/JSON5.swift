@@ -25,7 +25,7 @@ struct JSON5: Sendable {
         var parser: Parser = Parser(text)
         let value: JSON5 = try parser.value(depth: 0)
         guard try parser.peek() == nil else {
-            throw parser.error("unexpected text after the final '}'")
+            throw parser.error("unexpected text; the file must be one JSON5 object")
         }
         return value
     }
