@@ -153,7 +153,7 @@ enum Layers {
         "Sources/CLI/HuddleConsole/Signals.swift",
         "Sources/CLI/HuddleConsole/SystemCalls.swift",
         "Sources/CLI/HuddleCommand/SourceCommit.swift",
-        "Sources/CLI/HuddleWeb/HTTP/Certificate.swift",
+        "Sources/CLI/HuddleWeb/HTTP/TLSCertificate.swift",
         "Sources/CLI/HuddleWeb/HTTP/HTTPServer.swift",
         "Sources/CLI/HuddleWeb/HTTP/OpenFile.swift",
         "Sources/CLI/HuddleWeb/Site/QRCode.swift",

@@ -9,12 +9,12 @@ enum WebCommand {
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let port: UInt16 = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         let seconds: Int = try InviteCommand.lifetime(invocation) ?? 12 * 3600
-        let guests: Endpoint? = try invocation.guestEndpoint(enabledBy: "--lan", ["--interface"])
+        let guests: WebEndpoint? = try invocation.guestEndpoint(enabledBy: "--lan", ["--interface"])
         let status: Status = try invocation.ask(.status).decode()
         let socket: String = try ControlSocketPath.path(invocation)
         let site: WebSite = try WebSite(
             socket: socket,
-            owner: Endpoint(loopbackPort: port),
+            owner: WebEndpoint(loopbackPort: port),
             guests: guests,
             places: ControlSocketPath.places(),
             lifetime: .seconds(seconds)
@@ -84,8 +84,10 @@ extension Invocation {
     /// Where guests connect, or `nil` without `flag`.
     ///
     /// `others` are further options that require the flag.
-    func guestEndpoint(enabledBy flag: String, _ others: [String] = []) throws(Failure) -> Endpoint?
-    {
+    func guestEndpoint(
+        enabledBy flag: String,
+        _ others: [String] = []
+    ) throws(Failure) -> WebEndpoint? {
         guard has(flag) else {
             guard let stray = (guestOptions.map(\.name) + others).first(where: has) else {
                 return nil
@@ -96,18 +98,18 @@ extension Invocation {
         guard host.map({ $0.wholeMatch(of: /[A-Za-z0-9.-]{1,253}/) != nil }) != false else {
             throw .usage("--guest-host takes a host name or an IPv4 address", command: command.name)
         }
-        let certificate: Certificate? =
+        let certificate: TLSCertificate? =
             switch (value("--cert"), value("--key"), has("--plain-http")) {
             case (nil, nil, true): nil
-            case (nil, nil, false): try Certificate(selfSignedIn: ControlSocketPath.places())
-            case (let chain?, let key?, false): try Certificate(chainFile: chain, keyFile: key)
+            case (nil, nil, false): try TLSCertificate(selfSignedIn: ControlSocketPath.places())
+            case (let chain?, let key?, false): try TLSCertificate(chainFile: chain, keyFile: key)
             default:
                 throw .usage(
                     "give --cert and --key together, and without --plain-http",
                     command: command.name
                 )
             }
-        return try Endpoint(
+        return try WebEndpoint(
             interfaces: has("--loopback") ? ["lo"] : interfaces(),
             port: number("--guest-port", in: 0...UInt16.max),
             host: host,

@@ -30,7 +30,7 @@ struct WatchPlan {
     let isLeadOnly: Bool
     let wantsJSON: Bool
     /// Where browser guests connect, with `--web`.
-    let guests: Endpoint?
+    let guests: WebEndpoint?
 
     init(_ invocation: Invocation) throws(Failure) {
         subtitles = try FilePath.arguments(invocation.all("--sub-file")).map {

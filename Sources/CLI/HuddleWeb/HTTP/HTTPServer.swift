@@ -51,7 +51,7 @@ package final class HTTPServer {
     /// An `idleSeconds` of 0 keeps silent connections open.
     package init(
         _ address: SocketAddress,
-        certificate: Certificate? = nil,
+        certificate: TLSCertificate? = nil,
         idleSeconds: UInt32,
         handler: @escaping Handler
     ) throws(Failure) {

@@ -20,11 +20,11 @@ final class Router: Sendable {
         "Cross-Origin-Resource-Policy": "same-origin", "Cache-Control": "no-store",
     ]
 
-    private let endpoint: Endpoint
+    private let endpoint: WebEndpoint
     private let actions: Actions
     private let limiter: Mutex<RateLimiter> = Mutex(RateLimiter())
 
-    init(_ endpoint: Endpoint, actions: Actions) {
+    init(_ endpoint: WebEndpoint, actions: Actions) {
         (self.endpoint, self.actions) = (endpoint, actions)
     }
 

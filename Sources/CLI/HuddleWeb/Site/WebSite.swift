@@ -12,7 +12,7 @@ import Synchronization
 package final class WebSite {
     /// An invitation for a temporary node, and the interfaces that it must keep to.
     package typealias ProgramInvitation = (link: String, interfaces: Set<String>?)
-    private typealias Listener = (endpoint: Endpoint, server: HTTPServer)
+    private typealias Listener = (endpoint: WebEndpoint, server: HTTPServer)
 
     private let lifetime: Duration
     private let access: SharedTokens
@@ -30,8 +30,8 @@ package final class WebSite {
     /// `socket` is the control socket of the host's node, which the owner's page shows.
     package init(
         socket: String?,
-        owner: Endpoint?,
-        guests: Endpoint?,
+        owner: WebEndpoint?,
+        guests: WebEndpoint?,
         places: Places,
         lifetime: Duration = .seconds(12 * 3600)
     ) throws(Failure) {
@@ -99,8 +99,10 @@ package final class WebSite {
         spool.folder.remove()
     }
 
-    private func listen(at endpoint: Endpoint?, _ monitor: NodeMonitor) throws(Failure) -> Listener?
-    {
+    private func listen(
+        at endpoint: WebEndpoint?,
+        _ monitor: NodeMonitor
+    ) throws(Failure) -> Listener? {
         guard let endpoint else { return nil }
         let actions: Actions = Actions(
             monitor: monitor,

@@ -4,10 +4,10 @@ import MeshNet
 import MeshWire
 
 /// Where browsers connect, and under which host names.
-package struct Endpoint: Sendable {
+package struct WebEndpoint: Sendable {
     package static let defaultGuestPort: UInt16 = 18526
 
-    package let certificate: Certificate?
+    package let certificate: TLSCertificate?
     /// The values that the `Host` header may have.
     ///
     /// Links use the first.
@@ -28,7 +28,7 @@ package struct Endpoint: Sendable {
         interfaces: Set<String>?,
         port: UInt16?,
         host: String?,
-        certificate: Certificate?
+        certificate: TLSCertificate?
     ) throws(Failure) {
         func rank(_ interface: Interface) -> Int {
             let isBridge: Bool = ["docker", "br-", "virbr", "lxc"].contains {

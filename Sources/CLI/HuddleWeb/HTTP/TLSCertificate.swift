@@ -8,7 +8,7 @@ import MeshWire
 /// A TLS certificate chain and its private key, in PEM.
 ///
 /// The calls into GnuTLS are safe because they keep no pointer, and get buffers of the stated sizes.
-package struct Certificate: Sendable {
+package struct TLSCertificate: Sendable {
     private static let validDays: UInt32 = 397
     private static let renewalSeconds: Double = 365 * 86_400
 
@@ -32,7 +32,7 @@ package struct Certificate: Sendable {
         let path: String = places.data + "/web.pem"
         if case .file(_, let seconds)? = try? FilePath(path).kind(),
             Date().timeIntervalSince1970 - Double(seconds) < Self.renewalSeconds,
-            let stored = try? Certificate(chainFile: path, keyFile: path)
+            let stored = try? TLSCertificate(chainFile: path, keyFile: path)
         {
             self = stored
             return
