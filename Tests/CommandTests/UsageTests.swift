@@ -1,5 +1,6 @@
 import Foundation
 import HuddleConsole
+import MeshWire
 import Testing
 
 @testable import HuddleCommand

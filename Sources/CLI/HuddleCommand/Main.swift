@@ -3,6 +3,7 @@ import Huddle
 import HuddleConsole
 import MeshCrypto
 import MeshStore
+import MeshWire
 import Synchronization
 
 /// The program `huddle`: finds the command, runs it, and turns failures into words and exit codes.

@@ -1,6 +1,7 @@
 import Huddle
 import HuddleConsole
 import MeshFaults
+import MeshWire
 
 /// A command line that was read without a mistake.
 struct Invocation: Sendable {
