@@ -61,7 +61,7 @@ struct TimeTests {
             .negativeInfinity, CMTime(value: .min, timescale: 1), .zero, Self.third, Self.large,
             .indefinite, .positiveInfinity, .invalid,
         ]
-        #expect(ascending.shuffled().sorted() == ascending)
+        #expect(ascending.reversed().sorted() == ascending)
     }
 
     @Test("a range holds its start and not its end")

@@ -153,7 +153,7 @@ import Testing
     }
 
     @Test("a run loop of another thread is woken and runs its actions in order") func runLoop()
-        async
+        async throws
     {
         let loops = AsyncStream<Loop>.makeStream()
         let thread = Thread {
@@ -167,7 +167,7 @@ import Testing
         }
         thread.start()
         var iterator = loops.stream.makeAsyncIterator()
-        guard let loop = await iterator.next() else { return }
+        let loop = try #require(await iterator.next())
         var values: [Int] = []
         let there = (1...3).publisher.receive(on: loop.loop)
             .filter { _ in ObjectIdentifier(Thread.current) == loop.thread }

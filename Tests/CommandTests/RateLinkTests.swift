@@ -49,9 +49,11 @@ struct RateLinkTests {
         #expect(time < 3500)
     }
 
-    @Test("where networks may not be made, it says so and what would help")
+    @Test(
+        "where networks may not be made, it says so and what would help",
+        .enabled(if: geteuid() == 0, "needs root to become another user")
+    )
     func forbidden() throws {
-        guard geteuid() == 0 else { return }
         let nobody = ["/usr/bin/env", "setpriv", "--reuid=65534", "--clear-groups"]
         let result = try Program.run(["bench", "tcp", "--seconds", "1"], prefix: nobody)
         #expect(result.code == 1)

@@ -1,3 +1,4 @@
+import MeshWire
 import Testing
 
 @testable import Huddle
@@ -52,13 +53,17 @@ import Testing
     }
 
     @Test("no bytes make the reader trap")
-    func noise() {
-        var generator = SystemRandomNumberGenerator()
+    func noise() throws {
+        var generator = SeededGenerator(seed: 8259)
+        var accepted = 0
         let alphabet = Array(#"{}[]",:\ud8 tfn1.-e"#.utf8)
         for _ in 0..<20_000 {
             let count = Int.random(in: 0..<24, using: &generator)
             let bytes = (0..<count).map { _ in alphabet.randomElement(using: &generator) ?? 0 }
-            _ = try? JSON(parsing: bytes)
+            guard let value = try? JSON(parsing: bytes) else { continue }
+            accepted += 1
+            #expect(try JSON(parsing: Array(value.description.utf8)) == value)
         }
+        #expect(accepted > 0)
     }
 }

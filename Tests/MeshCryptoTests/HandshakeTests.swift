@@ -238,10 +238,9 @@ struct HandshakeTests {
             SuiteRow(initiator: 0, responder: 3, suite: .chacha20Poly1305),
             SuiteRow(initiator: 0xffff_fffe, responder: 0xffff_ffff, suite: .chacha20Poly1305),
             SuiteRow(initiator: 0xffff_ffff, responder: 0x8000_0001, suite: .aes256GCM),
-        ]
+        ].filter { suites.contains($0.suite) }
     )
     func suiteChoice(row: SuiteRow) throws {
-        guard suites.contains(row.suite) else { return }
         func node(_ seed: UInt8, _ word: UInt32) -> LocalNode {
             LocalNode(
                 identity: Identity(seed: fill(seed).raw),

@@ -62,7 +62,7 @@ struct NoiseVectorTests {
 
     @Test(
         "every message, the hash and the transport messages of a pattern are the published ones",
-        .enabled(if: Vectors.exist(file), "the vectors are not there"),
+        .enabled(if: Vectors.exist(file), "no vectors"),
         arguments: patterns.map(\.name)
     )
     func pattern(name: String) throws {

@@ -8,7 +8,7 @@ let suites: [Suite] =
     Sodium.hasHardwareAES
     ? [.chacha20Poly1305, .aes256GCM]
     : {
-        print("SKIPPED: AES-256-GCM, no hardware for it here")
+        print("skipped: AES-256-GCM, no hardware for it here")
         return [.chacha20Poly1305]
     }()
 
@@ -154,10 +154,9 @@ struct PacketKeyTests {
 
     @Test(
         "a key asks for its successor at the soft limit and stops at the hard one",
-        arguments: limitRows
+        arguments: limitRows.filter { suites.contains($0.suite) }
     )
     func limits(row: LimitRow) throws {
-        guard suites.contains(row.suite) else { return }
         var pair = Pair(row.suite)
         pair.near.sealing.skip(to: row.counter)
         let wants = pair.near.wantsRekey(now: .zero)

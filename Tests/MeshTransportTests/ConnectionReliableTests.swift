@@ -163,7 +163,10 @@ struct ConnectionReliableTests {
         #expect(pair.left.statistics.queuedBytes == 0)
     }
 
-    @Test("the same with 750 MB, evenly over the magnitudes", .enabled(if: isLongRun))
+    @Test(
+        "the same with 750 MB, evenly over the magnitudes",
+        .enabled(if: isLongRun, "needs the fully optimized build of Tools/test --long")
+    )
     func mixedLong() throws {
         let (ages, pair) = try Self.mixedRun(messages: 10_000, seed: 4) { _, draw in
             Int(exp2Table(draw * 20))
