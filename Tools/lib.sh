@@ -10,8 +10,9 @@ test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
     chromium chromium-driver python3-selenium)
 
-# The released commit: the baseline for API compatibility and for which files count as new.
-release=48e4a48
+# The latest release, whose public API must keep working, and the commit whose files are not linted.
+# shellcheck disable=SC2034 # Used by the scripts that source this one.
+release=4a100d7 lint_baseline=48e4a48
 
 say() { printf '%s\n' "$*" >&2; }
 
@@ -117,9 +118,9 @@ require() {
         "On other systems, install the equivalent packages. Then try again."
 }
 
-require_release() {
-    git cat-file -e "$release^{commit}" 2>/dev/null ||
-        cannot "this check needs commit $release." "In a shallow clone, run: git fetch --unshallow"
+require_commit() {
+    git cat-file -e "$1^{commit}" 2>/dev/null ||
+        cannot "this check needs commit $1." "In a shallow clone, run: git fetch --unshallow"
 }
 
 require_writable() {
@@ -176,6 +177,14 @@ strict_build() {
     mkdir -p "$graphs"
     HUDDLE_STRICT=1 HUDDLE_SYMBOL_GRAPHS=$graphs HUDDLE_OPTIMIZE=core \
         swift build --build-tests --scratch-path $strict_path "${test_flags[@]}"
+}
+
+# module_map_flags PACKAGE BUILD: prints the compiler flags that find a built package's C modules, one per line.
+module_map_flags() {
+    local map
+    for map in "$1"/Sources/System/*/module.modulemap "$2"/C*.build/module.modulemap; do
+        [ ! -f "$map" ] || printf '%s\n' -Xcc "-fmodule-map-file=$map"
+    done
 }
 
 # Builds the program, or takes the one that a tool lends, and sets `huddle` to its path.
