@@ -336,9 +336,10 @@ let package = Package(
             "HuddleTestingTests",
             [
                 "HuddleTesting", "GroupActivities", "Huddle", "MeshEngine", "MeshFaults",
-                "MeshMessaging", "MeshSession", "MeshTransport", "MeshWire",
+                "MeshMessaging", "MeshSession", "MeshStore", "MeshTransport", "MeshWire",
             ]
         ),
+        tests("ManualTests", ["Huddle", "GroupActivities", "HuddleSQLite", "HuddleTesting"]),
         tests(
             "HuddleMediaTests",
             [

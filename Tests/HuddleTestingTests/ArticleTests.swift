@@ -4,7 +4,7 @@ import Huddle
 import HuddleTesting
 import Testing
 
-// The manual's sample programs. Those of 'Getting started' open sockets, so they are only compiled.
+// The manual's sample programs that run in a simulation. ManualTests compiles all of them.
 
 struct PubQuiz: GroupActivity {
     let topic: String
@@ -60,34 +60,6 @@ private enum Sample {
         try await simulation.settle(within: .seconds(10))
         return buzzers.map(\.teams)  // [2, 2]
     }
-
-    static func collectOrders(in folder: String) async throws {
-        let places = Places(below: folder)
-        let node = try await Node.start(NodeConfiguration(name: "kitchen", places: places))
-        let room = try await node.createRoom(named: "cafe")
-        let session = try await room.standingSession("orders")
-        try await session.values.set("special", to: Array("soup".utf8), if: .absent)
-
-        let orders = await session.messages()
-        let invite = try await room.invite()
-        print("Invitation code: \(invite.code)")
-        for await order in orders {
-            print(String(decoding: order.payload, as: UTF8.self))
-        }
-        await node.stop()
-    }
-
-    static func placeOrder(code: String, in folder: String) async throws {
-        let places = Places(below: folder)
-        let node = try await Node.start(NodeConfiguration(name: "table 4", places: places))
-        let room = try await node.join(Invitation(code))
-        let session = try await room.standingSession("orders")
-
-        if let dish = try await session.values.current("special") {
-            try await session.send(dish.bytes, confirm: .processed, deadline: .seconds(5))
-        }
-        await node.stop()
-    }
 }
 
 @Suite("Samples in the manual")
@@ -102,7 +74,7 @@ struct ArticleTests {
 
     @Test(
         "every line of a sample is compiled in this file",
-        arguments: [("FromSharePlayToHuddle", 1), ("Simulation", 1), ("GettingStarted", 2)]
+        arguments: [("FromSharePlayToHuddle", 1), ("Simulation", 1)]
     )
     func isCompiled(page: String, sampleCount: Int) throws {
         let path = "Sources/API/Huddle/Huddle.docc/\(page).md"

@@ -95,7 +95,7 @@ public final class Session: Identifiable, Sendable {
     /// afterwards it ends the wait only.
     ///
     /// - Parameters:
-    ///   - payload: The application's bytes, at most 16 MiB.
+    ///   - payload: The application's bytes, at most 16 MiB less 17 bytes.
     ///   - channel: Order holds within one channel; at most 239 bytes of UTF-8.
     ///   - recipients: Who gets it.
     ///   - confirm: What to wait for.
@@ -126,7 +126,7 @@ public final class Session: Identifiable, Sendable {
     /// is what `confirm` says. If one fails those behind it may have been sent or not.
     ///
     /// - Parameters:
-    ///   - payloads: The application's bytes of each, at most 16 MiB.
+    ///   - payloads: The application's bytes of each, at most 16 MiB less 17 bytes.
     ///   - channel: Order holds within one channel; at most 239 bytes of UTF-8.
     ///   - recipients: Who gets them.
     ///   - confirm: What to wait for.
