@@ -304,8 +304,7 @@ let package = Package(
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
-                "MeshPlayback",
-                "MeshTimeline", "MeshWire",
+                "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
             ],
             files: ["Browser"]
         ),

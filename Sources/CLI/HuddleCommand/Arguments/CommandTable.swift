@@ -400,7 +400,7 @@ let commandTable: [CommandSpecification] = [
         examples: ["huddle remove bob"],
         operandCount: 0...13,
         options: [
-            .flag("--unlisted", "in a room from version 0.2.0, shut out keys that are not listed"),
+            .flag("--unlisted", "in a room that began without a roster, shut out keys that are not listed"),
             jsonOption,
         ],
         body: RemoveCommand.run
