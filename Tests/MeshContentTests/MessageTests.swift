@@ -150,6 +150,17 @@ import Testing
         #expect(ContentShape(size: .max) == nil)
     }
 
+    @Test("a record keeps its audience, which has at most 33 nodes") func audience() throws {
+        let plain = Swarm.content(200_000).tree.record
+        let nodes = (1...34).compactMap { NodeID([UInt8](repeating: $0, count: 32)) }
+        let largest = plain + nodes.dropLast().flatMap(\.bytes)
+        let read = try ContentRecord(decoding: largest)
+        #expect(read.audience == nodes.dropLast() && read.encoded == largest)
+        for bytes in [plain + nodes.flatMap(\.bytes), Array(largest.dropLast())] {
+            #expect(throws: WireError.self) { try ContentRecord(decoding: bytes) }
+        }
+    }
+
     @Test("a record whose pages do not fit its size, or that is cut, is refused") func record()
         throws
     {

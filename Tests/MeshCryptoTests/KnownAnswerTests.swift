@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 4.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 5.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "e963cb717de4e91d1ddd6fccea25a2c5")
-        #expect(fingerprint(run.second) == "cbd1ad94e62682222c1b8a144d49f321")
-        #expect(fingerprint(run.third) == "8dee4a9e0466d29fff48c4e167fb2e13")
+        #expect(fingerprint(run.first) == "351aa173d53352547d5f2b6ba3cf49d0")
+        #expect(fingerprint(run.second) == "feee68c965f1c740890725b20bda01fe")
+        #expect(fingerprint(run.third) == "ef2cdb417521805a1c8723a5babc0709")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "717e25b24c3a7884a81580ed8fe94355")
+        #expect(fingerprint(data) == "1a336fdf1d066a094c04eb224f27170d")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "122470505d42f6efedab108bc9011257")
+        #expect(fingerprint(hello) == "43775e7de9b215ca70766e7b70c81c60")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "b31f03d28d4d117f04a09e3e10e3b105")
+        #expect(fingerprint(retry) == "ff8bc1d325b507472b01864450b8d291")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "d06222fda6eaf54fb882485bbb9d7588")
-        #expect(fingerprint(run.second) == "5bf6e9d75bb270dc892053ea425fb225")
-        #expect(fingerprint(run.third) == "28666f906aaa0f381bb6d1706b152dd5")
+        #expect(fingerprint(run.first) == "c81999297cd182fb530f38ce2142754d")
+        #expect(fingerprint(run.second) == "98253e5b1c0cd31276589e5c6b6821b9")
+        #expect(fingerprint(run.third) == "4b2af58dc21849d7dbf693646bea8209")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "4d7bc253262e6edf136c5cd74ccc3bf3")
+        #expect(fingerprint(data) == "59f35399cd71fd6b5ffeb33efbe6b360")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "ef25a1c59d0a37ba8ff0176ff9402980")
+        #expect(fingerprint(member) == "0749e47a6f7124f928ce48dba33fb070")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "91fe565072ab51d2c5471b664f4ef5b5")
+        #expect(fingerprint(joining) == "78d86990ae527c9939fa5cb9216a2eb6")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -89,6 +89,7 @@ extension ContentExchange {
     ) {
         _ = place(of: peer)
         let state = holding(content)
+        let isAllowed: Bool = isAllowed && isInAudience(peer, of: content)
         for part in wanted {
             if !isAllowed {
                 send(.refuse(content, part, .busy), to: peer)

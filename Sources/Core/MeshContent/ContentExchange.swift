@@ -4,7 +4,8 @@ package import MeshWire
 ///
 /// A sans-IO value. It is handed messages, verdicts, bytes that were read, and time; it answers with
 /// ``Action``s, which its driver does in order and, where they say so, answers. Which peer may have
-/// which content the driver decides: it is asked for each request, and it announces.
+/// which content the driver decides: it is asked for each request, and it announces. It cannot extend
+/// the audience that a content's root record names.
 ///
 /// ```
 /// fetch ─▶ requests ─▶ send …  chunk ─▶ verify ─▶ verified ─▶ held ─▶ announce
@@ -205,6 +206,12 @@ package struct ContentExchange: Sendable {
         held[content] ?? fetches[content]?.fetch.tree
     }
 
+    /// Whether the content's own audience, if it has one, includes a peer.
+    func isInAudience(_ peer: NodeID, of content: ContentID) -> Bool {
+        let audience: [NodeID] = tree(of: content)?.audience ?? []
+        return audience.isEmpty || audience.contains(peer)
+    }
+
     /// Gives a content up: it is fetched and served no more.
     package mutating func drop(_ content: ContentID) {
         end(content)
@@ -249,7 +256,7 @@ package struct ContentExchange: Sendable {
     package mutating func announce(_ contents: [ContentID], to peer: NodeID) {
         guard let index = peers.firstIndex(where: { $0.nodeID == peer }) else { return }
         let items = contents.compactMap { content -> ContentMessage.Item? in
-            let state = holding(content)
+            let state = isInAudience(peer, of: content) ? holding(content) : .none
             // Who was told nothing yet need not hear that there is nothing.
             guard state != .none || peers[index].told.contains(content) else { return nil }
             return .init(content, state)

@@ -63,32 +63,37 @@ package enum ContentHash: String, CaseIterable, Sendable {
 package struct ContentTree: Hashable, Sendable {
     /// Chunks, pages and their sizes.
     package let shape: ContentShape
-    /// `size u64 · pages u32 · page hashes`, what the root is the hash of.
+    /// `size u64 · pages u32 · page hashes · audience`, what the root is the hash of.
     package let record: [UInt8]
     /// The leaves of each page, 32 bytes each.
     package let pages: [[UInt8]]
+    /// The only nodes that may have the content, or empty if it is not restricted.
+    package let audience: [NodeID]
 
     /// The tree over these leaves, by a hash of 32 bytes; `nil` unless they are as many as the chunks.
     package init?(
         shape: ContentShape,
         leaves: [Digest],
+        audience: [NodeID] = [],
         hash: (ContentHash, [UInt8]) -> Digest
     ) {
         guard leaves.count == shape.chunks else { return nil }
         let pages = (0..<shape.pages).map { page in
             leaves[shape.chunks(ofPage: page)].flatMap(\.bytes)
         }
-        self.init(
+        let record: ContentRecord = ContentRecord(
             shape: shape,
-            record: ContentRecord(shape: shape, pages: pages.map { hash(.page, $0) }).encoded,
-            pages: pages
+            pages: pages.map { hash(.page, $0) },
+            audience: Set(audience).sorted()
         )
+        self.init(record, encoded: record.encoded, pages: pages)
     }
 
     /// A tree whose parts were verified one by one.
-    init(shape: ContentShape, record: [UInt8], pages: [[UInt8]]) {
-        self.shape = shape
-        self.record = record
+    init(_ record: ContentRecord, encoded: [UInt8], pages: [[UInt8]]) {
+        shape = record.shape
+        audience = record.audience
+        self.record = encoded
         self.pages = pages
     }
 
@@ -108,10 +113,16 @@ package struct ContentRecord: Hashable, Sendable {
     package let shape: ContentShape
     /// The hashes of the pages.
     package let pages: [Digest]
+    /// The only nodes that may have the content, or empty if it is not restricted.
+    ///
+    /// Any participant can name a root in a journal entry of its own. Because the root covers this
+    /// list, such an entry cannot extend it, and every holder knows it.
+    package let audience: [NodeID]
 
-    init(shape: ContentShape, pages: [Digest]) {
+    init(shape: ContentShape, pages: [Digest], audience: [NodeID]) {
         self.shape = shape
         self.pages = pages
+        self.audience = audience
     }
 
     /// Reads a record; the number of pages must be the one that the size demands.
@@ -124,16 +135,21 @@ package struct ContentRecord: Hashable, Sendable {
         try reader.require(32 * shape.pages)
         var pages: [Digest] = []
         for _ in 0..<shape.pages { pages.append(try reader.read()) }
+        var audience: [NodeID] = []
+        while reader.remaining > 0, audience.count < ContentLimits.audienceNodes {
+            audience.append(try reader.read())
+        }
         try reader.finish()
-        self.init(shape: shape, pages: pages)
+        self.init(shape: shape, pages: pages, audience: audience)
     }
 
     /// The bytes that the root is the hash of.
     package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 12 + 32 * pages.count)
+        var writer = ByteWriter(capacity: 12 + 32 * (pages.count + audience.count))
         writer.write(shape.size)
         writer.write(UInt32(pages.count))
         for page in pages { writer.write(page) }
+        for node in audience { writer.write(node) }
         return writer.bytes
     }
 }
@@ -146,8 +162,10 @@ package enum ContentLimits {
     package static let pageLeaves = 1024
     /// Bytes of the largest content, 64 GiB: 1,024 pages.
     package static let sizeMaximum: UInt64 = 64 << 30
+    /// The most nodes in an audience: the sender and 32 recipients.
+    package static let audienceNodes: Int = 33
     /// Bytes of the largest root record, which is larger than a page.
-    package static let recordBytes = 12 + 32 * 1024
+    package static let recordBytes = 12 + 32 * (1024 + audienceNodes)
     /// Contents that one INVENTORY names.
     package static let inventoryItems = 4096
     /// Contents of one peer that are remembered, known here or not.

@@ -90,7 +90,7 @@ package struct Fetch: Sendable {
     /// The tree, once it is whole.
     package var tree: ContentTree? {
         guard let record, missingParts.isEmpty else { return nil }
-        return ContentTree(shape: record.shape, record: recordBytes, pages: pages)
+        return ContentTree(record, encoded: recordBytes, pages: pages)
     }
 
     /// Whether a peer may have something that is still missing here.

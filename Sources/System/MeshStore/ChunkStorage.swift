@@ -14,8 +14,11 @@ package protocol ChunkStorage: Sendable {
 
 extension ChunkStorage {
     /// Hashes all chunks, and calls `progress` with the number of bytes so far.
+    ///
+    /// An `audience` becomes part of the identifier, and limits who is served the content.
     @concurrent
     package func hash(
+        audience: [NodeID] = [],
         progress: @Sendable (UInt64) -> Void
     ) async throws(ContentSourceError) -> (id: ContentID, tree: ContentTree) {
         var leaves: [Digest] = []
@@ -31,9 +34,13 @@ extension ChunkStorage {
             progress(UInt64(chunk * ContentLimits.chunkBytes))
             await Task.yield()
         }
-        guard let tree = ContentTree(shape: shape, leaves: leaves, hash: StoredContent.hash) else {
-            preconditionFailure("there is a leaf for each chunk")
-        }
+        let tree: ContentTree? = ContentTree(
+            shape: shape,
+            leaves: leaves,
+            audience: audience,
+            hash: StoredContent.hash
+        )
+        guard let tree else { preconditionFailure("there is a leaf for each chunk") }
         return (ContentID(words: StoredContent.hash(.root, tree.record).words), tree)
     }
 

@@ -42,7 +42,8 @@ package struct FileSharing: Sendable {
         to recipients: [NodeID] = [],
         progress: @Sendable (UInt64) -> Void
     ) async throws -> Attachment {
-        let (content, tree) = try await source.hash(progress: progress)
+        let audience: [NodeID] = recipients.isEmpty ? [] : [node.id] + recipients
+        let (content, tree) = try await source.hash(audience: audience, progress: progress)
         guard source.isUnchanged else { throw ContentSourceError.changedWhileReading }
         var name: String = name
         while name.utf8.count > SessionLimits.attachmentNameBytes { name.removeFirst() }
@@ -147,7 +148,10 @@ package struct FileSharing: Sendable {
         from source: FileSource
     ) async throws(ContentSourceError) {
         guard source.shape.size == attachment.size,
-            case let (content, tree) = try await source.hash(progress: { _ in }),
+            case let (content, tree) = try await source.hash(
+                audience: attachment.recipients,
+                progress: { _ in }
+            ),
             content == attachment.content
         else { throw .changedWhileReading }
         await node.withHub(of: session.id) { _, node in
