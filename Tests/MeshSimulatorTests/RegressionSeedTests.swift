@@ -31,6 +31,7 @@ struct RegressionSeedTests {
             ("the last member leaves while the others restart", .engine, 142_073_175),
             ("a pause hides that a connection has become idle", .engine, 34_412_090),
             ("a member vetoes an adoption for a leader that has left", .engine, 34_413_827),
+            ("a node joins, leaves and joins a session in one step", .engine, 314_477_403),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -14,7 +14,9 @@ package enum MessagingCommand: Sendable {
     /// Publishes a named value. Answered like `send`.
     indirect case setLatest(RequestID, SessionID, name: String, value: [UInt8])
     /// Answered by `state`, or by the engine's `completed` if the log rejects the request.
-    case requestState(RequestID, SessionID)
+    ///
+    /// It names the participant that asks, because the answer makes that participant skip messages.
+    indirect case requestState(RequestID, SessionID, ParticipantID)
     /// Answers `snapshotWanted`.
     indirect case provideState(SessionID, Position, StateContent)
     /// Answered by `moveAnswered`. Request numbers must increase.

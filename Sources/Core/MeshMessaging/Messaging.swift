@@ -106,8 +106,8 @@ package final class Messaging {
                 return context.events.append(.finished(request, SendReport(refusal: .notActive)))
             }
             own.latest.publish(value, name: name, request: request)
-        case .requestState(let request, let session):
-            guard let own = participation(session) else {
+        case .requestState(let request, let session, let requester):
+            guard let own = participation(session), own.port.local == requester else {
                 return context.events.append(.state(request, .failure(.notJoined)))
             }
             own.transfer.request(request)

@@ -1,6 +1,7 @@
 import MeshSession
 import MeshMessaging
 import MeshEngine
+import MeshWire
 
 extension Session {
     /// Hands the state to participants that ask for it while this node's has the lead, or is the present one
@@ -35,8 +36,11 @@ extension Session {
 
     private func state(on node: isolated Node) async throws(HuddleError) -> SharedState {
         try node.limiters.state.take("state requests", now: node.instant)
+        let requester: ParticipantID = node.registry[id].participation.local?.participantID ?? .zero
         let request: RequestID = node.takeRequest()
-        let event: Event? = await node.perform(as: request) { .messaging(.requestState($0, id)) }
+        let event: Event? = await node.perform(as: request) {
+            .messaging(.requestState($0, id, requester))
+        }
         guard case .messaging(.state(_, let result)) = event else {
             node.handle(.messaging(.cancel(request)))
             if event != nil { _ = try node.committed(event) }

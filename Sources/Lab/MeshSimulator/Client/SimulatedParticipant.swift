@@ -141,7 +141,7 @@ final class SimulatedParticipant {
 
     func requestState() {
         requestedAfter = records.lastNumber
-        calls.start(.state(self)) { .messaging(.requestState($0, session)) }
+        calls.start(.state(self)) { .messaging(.requestState($0, session, identity.id)) }
     }
 
     func makeSnapshot(for position: Position, at due: Instant) { snapshot = (position, due) }
