@@ -12,7 +12,17 @@ package enum Signals {
     private static let exit = Atomic<Int32>(-1)
     private static let count = Atomic<Int>(0)
 
-    /// Takes SIGINT, SIGTERM and SIGHUP over from here on, and ignores SIGPIPE.
+    /// SIGINT, SIGTERM, and SIGHUP unless the process inherited it as ignored, as under `nohup`.
+    private static let handled: [Int32] = {
+        var action: sigaction = sigaction()
+        _ = unsafe sigaction(SIGHUP, nil, &action)
+        let isIgnored: Bool =
+            unsafe unsafeBitCast(action.__sigaction_handler.sa_handler, to: Int.self)
+            == unsafeBitCast(SIG_IGN, to: Int.self)
+        return isIgnored ? [SIGINT, SIGTERM] : [SIGINT, SIGTERM, SIGHUP]
+    }()
+
+    /// Takes the signals that end a process over from here on, and ignores SIGPIPE.
     ///
     /// Whoever presses Ctrl-C a third time wants out at once, and gets it.
     package static func hold() {
@@ -26,11 +36,11 @@ package enum Signals {
         // Whoever started us may have blocked them, and a mask is inherited.
         var set = sigset_t()
         unsafe sigemptyset(&set)
-        for number in [SIGINT, SIGTERM, SIGHUP] { unsafe sigaddset(&set, number) }
+        for number in handled { unsafe sigaddset(&set, number) }
         _ = unsafe pthread_sigmask(SIG_UNBLOCK, &set, nil)
         exit.store(ends[0], ordering: .relaxed)
         entrance.store(ends[1], ordering: .relaxed)
-        for number in [SIGINT, SIGTERM, SIGHUP] {
+        for number in handled {
             signal(number) { number in
                 let count = Signals.count.add(1, ordering: .relaxed).newValue
                 if count >= 3 { _exit(128 + number) }
@@ -47,7 +57,7 @@ package enum Signals {
 
     /// Lets the signals interrupt the process again, for commands that have nothing to clean up.
     package static func release() {
-        for number in [SIGINT, SIGTERM, SIGHUP] { signal(number, SIG_DFL) }
+        for number in handled { signal(number, SIG_DFL) }
     }
 
     /// Takes a signal that came, waiting for at most `timeout`; `nil` if none did.

@@ -143,7 +143,10 @@ static int become(const char *path, char **arguments, char **environment, int co
         // Kernels before 5.11.
         for (int fd = 4; fd < 1024; fd++) fcntl(fd, F_SETFD, FD_CLOEXEC);
     }
-    for (int number = 1; number < NSIG; number++) signal(number, SIG_DFL);
+    for (int number = 1; number < NSIG; number++) {
+        // `nohup` applies to a command's children too.
+        if (signal(number, SIG_DFL) == SIG_IGN && number == SIGHUP) signal(number, SIG_IGN);
+    }
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
