@@ -102,7 +102,7 @@ extension JoinError {
         case .roomFull: self = .roomFull
         case .unreachable(let address): self = .unreachable(address: address)
         case .busy: self = .busy
-        case .ownInvite: self = .ownInvite
+        case .ownInvite, .duplicateIdentity: self = .ownInvite
         case .notAdmitted: self = .notAdmitted
         case .evicted: self = .evicted
         }

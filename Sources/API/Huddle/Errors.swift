@@ -88,7 +88,7 @@ public enum JoinError: Error, Hashable, Sendable {
     case evicted
     /// Admitted, but the room's members did not take the node in time.
     case notAdmitted
-    /// The invitation is this node's own.
+    /// The inviter or another member has this node's identity key, or the invitation is this node's own.
     case ownInvite
     /// The node is in a room already, or another attempt runs.
     case busy
@@ -112,7 +112,8 @@ extension JoinError: CustomStringConvertible {
         case .evicted: "this machine was removed from the room"
         case .notAdmitted: "the invitation is valid, but the room's members did not respond in time"
         case .ownInvite:
-            "this node cannot use its own invitation; use it on the node that is joining"
+            "this node has the same identity key as a member of the room: the key is a copy, or the "
+                + "invitation is this node's own"
         case .busy: "this node is already in a room or is joining one"
         case .cancelled: "the join attempt was cancelled"
         }
@@ -137,7 +138,9 @@ extension JoinError: CustomStringConvertible {
         case .identityChanged: "compare fingerprints in person: 'huddle keys verify FINGERPRINT'"
         case .evicted: "contact a member of the room"
         case .notAdmitted: "try again"
-        case .ownInvite: nil
+        case .ownInvite:
+            "if this machine's files were copied from another, run 'huddle down', delete the file "
+                + "that 'huddle keys path' shows, and start again"
         case .busy: "run 'huddle status' to see the room, or 'huddle leave' to leave it"
         case .cancelled: nil
         }

@@ -189,8 +189,12 @@ public actor Node {
         if let known = record.roster { roster?.merge(known) }
         (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
         record.secret = granted.secret
-        guard let room = try? await resume(record) else { throw .notAdmitted }
-        return room
+        do {
+            if let room = try await resume(record) { return room }
+        } catch {
+            if error == HuddleError(AdmissionFailure.duplicateIdentity) { throw .ownInvite }
+        }
+        throw .notAdmitted
     }
 
     /// Enters the room that `invitation` opens.

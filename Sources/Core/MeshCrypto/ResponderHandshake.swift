@@ -118,7 +118,8 @@ package struct ResponderHandshake: ~Copyable, Sendable {
         now: Instant,
         jitter: Duration = .zero,
         limits: KeyLimits? = nil,
-        slab: SecretSlab? = nil
+        slab: SecretSlab? = nil,
+        acceptsOwnIdentity: Bool = false
     ) throws(HandshakeError) -> Accepted {
         guard third.header.type == .third else { throw .malformed }
         var noise = self.noise.duplicate()
@@ -133,7 +134,7 @@ package struct ResponderHandshake: ~Copyable, Sendable {
             generationCounter: keys.generationCounter
         )
         try proof.verify(peer)
-        guard peer.nodeID != node.identity.nodeID else { throw .ownIdentity }
+        guard acceptsOwnIdentity || peer.nodeID != node.identity.nodeID else { throw .ownIdentity }
         let authentication = Authentication(
             LocalNode(
                 identity: node.identity,

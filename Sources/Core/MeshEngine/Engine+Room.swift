@@ -94,7 +94,7 @@ extension Engine {
                 return
             }
             forgetRoom(now: now)
-            events.append(.joinFailed(request, .notAdmitted))
+            events.append(.joinFailed(request, admissionFailure))
             events.append(.roomPhase(.none))
         case .resuming(let request, let record, let until) where until <= now:
             // Nobody who is in the room took us in: we are the room until we meet the others. Who is
@@ -264,7 +264,7 @@ extension Engine {
             if case .leaving(let request, _) = membership { request } else { nil }
         switch membership {
         case .entering(let joining, _, _), .resuming(let joining, _, _):
-            events.append(.joinFailed(joining, exit == .evicted ? .evicted : .notAdmitted))
+            events.append(.joinFailed(joining, exit == .evicted ? .evicted : admissionFailure))
         default: break
         }
         forgetRoom(now: now)
@@ -273,11 +273,22 @@ extension Engine {
         if let request { events.append(.left(request)) }
     }
 
+    /// Why the room has not taken this node, if no member gave a reason.
+    private var admissionFailure: AdmissionFailure {
+        replacedAt == nil ? .notAdmitted : .duplicateIdentity
+    }
+
     mutating func refused(_ refusal: JoinRefusal, now: Instant) {
         switch membership {
         case .entering(let request, _, _), .resuming(let request, _, _):
+            let failure: AdmissionFailure =
+                switch refusal {
+                case .full: .roomFull
+                case .duplicateIdentity: .duplicateIdentity
+                default: admissionFailure
+                }
             forgetRoom(now: now)
-            events.append(.joinFailed(request, refusal == .full ? .roomFull : .notAdmitted))
+            events.append(.joinFailed(request, failure))
             events.append(.roomPhase(.none))
         case .none, .searching, .member, .leaving:
             break

@@ -167,6 +167,8 @@ package enum AdmissionFailure: Error, Hashable, Sendable {
     case busy
     /// The invitation was this node's own.
     case ownInvite
+    /// A running member has this node's identity key.
+    case duplicateIdentity
     /// Admitted, but the room did not take this node in time.
     case notAdmitted
     /// The node was removed from the room.

@@ -147,7 +147,8 @@ extension Endpoint {
                 now: now,
                 jitter: jitter(),
                 limits: configuration.keyLimits,
-                slab: slab
+                slab: slab,
+                acceptsOwnIdentity: keys.mode == .code
             )
             guard !yieldsToOwnDial(accepted.peer.nodeID, at: entry.source.remote, now: now) else {
                 return
@@ -188,7 +189,9 @@ extension Endpoint {
         let box = KeyBox(accepted.takeKeys())
         halfOpen.removeAll { $0 === entry }
         let isRevoked: Bool = mode == .member && revoked.contains(claim.nodeID)
-        let peer = isRevoked ? nil : peerOrNew(claim, at: entry.source, now: now)
+        // A guest with a copy of this node's key is refused, and learns why from this node's proof.
+        let isRefused: Bool = isRevoked || claim.nodeID == nodeID
+        let peer = isRefused ? nil : peerOrNew(claim, at: entry.source, now: now)
         let keys = PairKeys(
             box: box,
             peer: claim,
