@@ -9,8 +9,10 @@
 #include <linux/gen_stats.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
+#include <linux/inet_diag.h>
 #include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
+#include <linux/sock_diag.h>
 #include <malloc.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -811,6 +813,42 @@ int64_t linux_peer_user(int fd) {
     struct ucred other;
     int result = peer(fd, &other);
     return result < 0 ? result : (int64_t)other.uid;
+}
+
+int64_t linux_tcp_user(linux_address local, linux_address remote) {
+    bool ipv6 = local.high != 0 || local.low >> 32 != 0xffff;
+    struct {
+        struct nlmsghdr header;
+        struct inet_diag_req_v2 body;
+    } request = {
+        .header = {.nlmsg_len = sizeof request, .nlmsg_type = SOCK_DIAG_BY_FAMILY, .nlmsg_flags = NLM_F_REQUEST},
+        .body = {.sdiag_family = ipv6 ? AF_INET6 : AF_INET,
+                 .sdiag_protocol = IPPROTO_TCP,
+                 .idiag_states = ~0u,
+                 .id = {.idiag_sport = htons(local.port),
+                        .idiag_dport = htons(remote.port),
+                        .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}},
+    };
+    address_storage from, to;
+    encode_address(local, ipv6, &from);
+    encode_address(remote, ipv6, &to);
+    memcpy(request.body.id.idiag_src, ipv6 ? (void *)&from.v6.sin6_addr : (void *)&from.v4.sin_addr, ipv6 ? 16 : 4);
+    memcpy(request.body.id.idiag_dst, ipv6 ? (void *)&to.v6.sin6_addr : (void *)&to.v4.sin_addr, ipv6 ? 16 : 4);
+    int fd = RETRY(socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG));
+    if (fd < 0) return fd;
+    struct {
+        struct nlmsghdr header;
+        struct inet_diag_msg body;
+    } reply;
+    // The kernel queues its reply during `send`; the attributes that do not fit are not needed.
+    int64_t count = RETRY(send(fd, &request, sizeof request, 0));
+    if (count >= 0) count = RETRY(recv(fd, &reply, sizeof reply, 0));
+    close(fd);
+    if (count < 0) return count;
+    // Without a connection, the kernel reports a listener on that port; a closed socket has no owner.
+    bool found = count == sizeof reply && reply.header.nlmsg_type == SOCK_DIAG_BY_FAMILY &&
+                 reply.body.idiag_state != TCP_LISTEN && reply.body.idiag_inode != 0;
+    return found ? (int64_t)reply.body.idiag_uid : -ENOENT;
 }
 
 int linux_peer_process(int fd) {

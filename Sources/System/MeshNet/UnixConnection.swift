@@ -142,6 +142,9 @@ package final class UnixClient {
     /// The descriptor, for a caller that also watches others.
     package var descriptor: Int32 { socket.number }
 
+    /// The user who listens.
+    package var user: UInt32? { UInt32(exactly: linux_peer_user(socket.number)) }
+
     /// The process that listens.
     package var process: Int32 { max(0, linux_peer_process(socket.number)) }
 

@@ -19,6 +19,9 @@ extension UnixSocketError: CustomStringConvertible {
             process > 0
                 ? "process \(process) is already listening on \(path)"
                 : "another process is already listening on \(path)"
+        case .directoryNotPrivate(let path) where LocalUser.owner(ofFile: path) != LocalUser.current:
+            "the directory \(path) must be owned by you and private, but belongs to another user; "
+                + "set XDG_RUNTIME_DIR to a folder of your own"
         case .directoryNotPrivate(let path):
             "the directory \(path) must be owned by you and private; run: chmod 700 '\(path)'"
         case .notSocket(let path):
@@ -79,6 +82,10 @@ package final class UnixListener {
         let name = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
         let made = makeDirectory(name)
         if made < 0, -made != SystemError.Code.exists { try checked("mkdir", made) }
+        // The owner of a symbolic link could point it elsewhere later.
+        guard [0, linux_effective_user()].contains(try status(name).owner) else {
+            throw UnixSocketError.directoryNotPrivate(path: name)
+        }
         let directory = try Descriptor("open", openDirectory(name))
         let found = try status(directory.number)
         guard found.owner == linux_effective_user(), found.mode & 0o077 == 0 else {

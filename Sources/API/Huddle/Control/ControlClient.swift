@@ -17,13 +17,15 @@ package final class ControlClient {
 
     /// Connects to the socket at `path`.
     ///
-    /// Throws `notRunning` if nobody listens there, with what to do about it.
+    /// Throws `notRunning` if nobody listens there, and `foreignSocket` if another user does.
     package init(
         path: String,
         checkInterruption: @escaping () throws(ControlFailure) -> Void = {}
     ) throws(ControlFailure) {
         self.path = path
         self.checkInterruption = checkInterruption
+        let ownership: SocketOwnership = SocketOwnership(path: path)
+        try ownership.checkFolder()
         do {
             socket = try UnixClient(path: path)
         } catch {
@@ -37,6 +39,7 @@ package final class ControlClient {
             }
             throw ControlFailure("system", "cannot connect to the node at \(path): \(error)")
         }
+        try ownership.check(listener: socket.user)
     }
 
     /// The descriptor, for a caller that also watches others.
@@ -90,7 +93,12 @@ package final class ControlClient {
                 throw error
             }
         }
-        throw ControlFailure(
+        throw timeoutFailure(request, after: timeout)
+    }
+
+    /// The error for a request without a response.
+    func timeoutFailure(_ request: Pending, after timeout: Duration) -> ControlFailure {
+        ControlFailure(
             "timeOut",
             "the node did not answer '\(request.op)' within \(timeout.components.seconds) s",
             hint: "process \(process) is busy or stopped; resume it with 'kill -CONT "

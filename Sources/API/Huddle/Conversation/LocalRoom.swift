@@ -1,5 +1,6 @@
 import FoundationEssentials
 import MeshCrypto
+import MeshNet
 import MeshWire
 
 /// The room of the node that `huddle up` runs for this user, and how another program enters it.
@@ -58,6 +59,10 @@ package enum LocalRoom {
 
     /// Deletes the identity keys and room secrets that older programs store in the runtime folder.
     package static func removeLegacyKeys(in places: Places) throws(ControlFailure) {
+        // Another user's folder or link holds no keys, and could lead to other files.
+        guard [0, LocalUser.current].contains(LocalUser.owner(ofFile: places.runtime)) else {
+            return
+        }
         let path: String = "\(places.runtime)/programs"
         do {
             try FileManager.default.removeItem(atPath: path)

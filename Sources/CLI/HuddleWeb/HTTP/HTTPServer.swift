@@ -3,6 +3,7 @@ import Glibc
 import Huddle
 package import HuddleConsole
 package import MeshWire
+import Synchronization
 
 /// An HTTP server on libmicrohttpd.
 ///
@@ -41,21 +42,56 @@ package final class HTTPServer {
         }
     }
 
-    private let handler: Box<Handler>
+    /// What the library's callbacks share.
+    private final class Context: Sendable {
+        let handler: Handler
+        /// The server's address, with its port once that is known.
+        let address: Mutex<SocketAddress>
+        let quota: Mutex<ConnectionQuota>
+
+        init(_ handler: @escaping Handler, address: SocketAddress, quota: ConnectionQuota) {
+            self.handler = handler
+            self.address = Mutex(address)
+            self.quota = Mutex(quota)
+        }
+
+        /// Runs on the thread that also closes sockets, so a displaced one is still open.
+        func admit(_ peer: SocketAddress) -> Bool {
+            let client: ConnectionQuota.Client = ConnectionQuota.Client(
+                peer,
+                server: address.withLock { $0 }
+            )
+            let decision: ConnectionQuota.Decision = quota.withLock { $0.admit(client) }
+            if case .displace(let socket) = decision { shutdown(socket, Int32(SHUT_RDWR)) }
+            return decision != .refuse
+        }
+
+        func handle(_ request: HTTPRequest, on socket: Int32) -> HTTPReply {
+            let reply: HTTPReply = handler(request)
+            if case .response(let response) = reply, response.status >= 400 { return reply }
+            quota.withLock { $0.served(socket) }
+            return reply
+        }
+    }
+
+    private let context: Context
     private var daemon: OpaquePointer?
 
     var port: UInt16 { unsafe huddle_http_port(daemon) }
 
     /// Starts to serve.
     ///
-    /// An `idleSeconds` of 0 keeps silent connections open.
+    /// An `idleSeconds` of 0 keeps silent connections open; those without a successful request then give
+    /// way to new ones. With `interface`, other machines can connect only through that interface.
     package init(
         _ address: SocketAddress,
+        interface: String? = nil,
         certificate: TLSCertificate? = nil,
         idleSeconds: UInt32,
         handler: @escaping Handler
     ) throws(Failure) {
-        self.handler = Box(handler)
+        let quota: ConnectionQuota = ConnectionQuota(displacesUnproven: idleSeconds == 0)
+        context = Context(handler, address: address, quota: quota)
         let host: [UInt8] = address.addressBytes.suffix(address.isIPv4 ? 4 : 16)
         unsafe daemon = huddle_http_start(
             host,
@@ -74,8 +110,8 @@ package final class HTTPServer {
                         String(cString: path),
                         on: connection
                     )
-                    let reply: HTTPReply = unsafe Unmanaged<Box<Handler>>.fromOpaque(context)
-                        .takeUnretainedValue().value(request)
+                    let reply: HTTPReply = unsafe Unmanaged<Context>.fromOpaque(context)
+                        .takeUnretainedValue().handle(request, on: huddle_http_socket(connection))
                     // A response at this stage closes the connection without reading the body.
                     if case .response(let response) = reply, request.bodyBytes != 0 {
                         return unsafe HTTPServer.queue(response, on: connection)
@@ -104,14 +140,41 @@ package final class HTTPServer {
                 unsafe Unmanaged<Box<HTTPReply>>.fromOpaque(known).release()
                 unsafe state?.pointee = nil
             },
-            Unmanaged.passUnretained(self.handler).toOpaque()
+            { context, address, _ in
+                guard let context = unsafe context else { return huddle_http_result(false) }
+                let peer: huddle_http_address = unsafe huddle_http_decode(address)
+                return huddle_http_result(
+                    unsafe Unmanaged<Context>.fromOpaque(context).takeUnretainedValue().admit(
+                        SocketAddress(high: peer.high, low: peer.low, port: peer.port)
+                    )
+                )
+            },
+            { context, connection, _, change in
+                guard let context = unsafe context else { return }
+                let socket: Int32 = unsafe huddle_http_socket(connection)
+                unsafe Unmanaged<Context>.fromOpaque(context).takeUnretainedValue().quota.withLock {
+                    if huddle_http_is_opened(change) {
+                        $0.opened(socket)
+                    } else {
+                        $0.closed(socket)
+                    }
+                }
+            },
+            UInt32(ConnectionQuota.total),
+            Unmanaged.passUnretained(context).toOpaque()
         )
         guard unsafe daemon != nil else {
             throw Failure("listen", "cannot listen at \(address): \(systemMessage(errno))")
         }
+        context.address.withLock { [port] in $0 = address.with(port: port) }
+        // Linux accepts a connection to any of its addresses on any interface. Before 5.7, only root
+        // could prevent that.
+        if let interface, unsafe !huddle_http_bind(daemon, interface), errno != EPERM {
+            throw Failure("listen", "cannot listen on \(interface): \(systemMessage(errno))")
+        }
     }
 
-    deinit { unsafe MHD_stop_daemon(daemon) }
+    deinit { if unsafe daemon != nil { unsafe MHD_stop_daemon(daemon) } }
 
     private static func request(
         _ method: String,

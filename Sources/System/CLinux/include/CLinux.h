@@ -200,6 +200,8 @@ int linux_unix_connect(const char *path);
 int linux_unix_accept(int fd);
 /// The effective user at the other end (SO_PEERCRED).
 int64_t linux_peer_user(int fd);
+/// The user who owns the TCP socket of this machine that is connected from `local` to `remote`.
+int64_t linux_tcp_user(linux_address local, linux_address remote);
 /// The process at the other end (SO_PEERCRED).
 int linux_peer_process(int fd);
 int linux_socket_pair(int *first, int *second);
