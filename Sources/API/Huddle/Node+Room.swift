@@ -178,6 +178,7 @@ extension Node {
     @discardableResult
     package func leaveRoom() async throws(HuddleError) -> String? {
         guard phase != .none else { throw .noRoom }
+        await dismissPrograms()
         let room = storage.record?.secret.room
         // Only a durable member in the view is sure to get what this node has acknowledged.
         let isSoleCopy: Bool =

@@ -21,6 +21,8 @@ package enum Command: Sendable {
     case stored(UInt64, isStored: Bool)
     /// Take a key and its programs out of the room for good. Answered by `removed`.
     indirect case remove(RequestID, NodeID)
+    /// Ask the programs that this node has admitted to leave the room.
+    case dismissPrograms
     /// Open an invitation for `uses` guests. Answered by `inviteOpened` or `inviteRefused`.
     case openInvite(RequestID, uses: Int = 1, lifetime: Duration? = nil, isForProgram: Bool = false)
     /// Close the invitation in `slot`, or else all.

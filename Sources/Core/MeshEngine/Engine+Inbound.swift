@@ -185,8 +185,11 @@ extension Engine {
             upkeep.wanted(process.nodeID)
         case .left(let reason):
             let isReplaced: Bool = replacedAt.map { now - $0 < Limits.grace } ?? false
+            // A program that its own node dismisses goes with that node; it has not been removed.
+            let isEvicted: Bool =
+                dismissedBy != nil && dismissedBy != roster?.owners[process.nodeID]
             leftRoom(
-                isDismissed
+                isEvicted
                     ? .evicted
                     : reason != .kicked ? .leaving : isReplaced ? .duplicateIdentity : .removed,
                 now: now

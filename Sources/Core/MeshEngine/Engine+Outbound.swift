@@ -21,6 +21,8 @@ extension Engine {
             finishWrite(id, isStored: isStored, now: now)
         case .remove(let request, let node):
             remove(node, request: request, now: now)
+        case .dismissPrograms:
+            dismissPrograms(now: now)
         case .join(let request, let target, let addresses, let stored):
             join(target, at: addresses, stored: stored, request: request, now: now)
         case .leaveRoom(let request):

@@ -125,7 +125,7 @@ extension Engine {
     // MARK: In
 
     mutating func enter(_ record: RoomRecord, now: Instant) {
-        (replacedAt, isDismissed) = (nil, false)
+        (replacedAt, dismissedBy) = (nil, nil)
         endpoint.setRoom(record.secret, now: now)
         endpoint.setRoster([], isOpen: false, now: now)
         consensus = makeConsensus(record, now: now)

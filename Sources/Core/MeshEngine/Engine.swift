@@ -40,8 +40,8 @@ package struct Engine: ~Copyable {
     /// The slots of the invitations that admit this node's programs.
     var programSlots: Set<UInt8> = []
     var dismissal: Dismissal?
-    /// Whether a member has asked this node to leave for good.
-    var isDismissed: Bool = false
+    /// The member that has asked this node to leave for good.
+    package internal(set) var dismissedBy: NodeID?
     /// Whether this node was invited to a room that it has stored.
     var isReturning: Bool = false
     /// Whether all long-term secrets so far could be locked in memory.

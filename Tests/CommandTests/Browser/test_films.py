@@ -109,4 +109,5 @@ class FilmTests(Case):
         third = join(host.event("guestURL")["guestURL"], "Di")
         self.assertEqual(fetch(second)[0], 403)
         bob.run("leave")
-        until(lambda: fetch(third)[0] == 403, "the guest to lose access with the host")
+        self.assertEqual(host.process.wait(40), 0)
+        self.assertRaises(OSError, fetch, third)

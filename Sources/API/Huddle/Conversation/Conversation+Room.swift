@@ -13,19 +13,16 @@ extension Conversation {
     /// node of its own. Throws ``HuddleError`` if neither can be had.
     package func room(orNew name: String) async throws(HuddleError) -> Room {
         if let node = currentNode { return try await room(of: node, orNew: name) }
-        let node: Node
-        do throws(EligibilityDiagnosis) {
-            guard self === Self.process else { throw .noRoom }
-            node = try await LocalRoom.enter()
-        } catch {
-            node = try await LocalRoom.start()
-        }
+        let membership: ProgramMembership? =
+            self === Self.process ? try? await LocalRoom.enter() : nil
+        let node: Node = if let membership { membership.node } else { try await LocalRoom.start() }
         if let other = currentNode {
             await node.stop()
             return try await room(of: other, orNew: name)
         }
         let room = try await room(of: node, orNew: name)
         await use(node)
+        if let membership { Task { await follow(membership) } }
         return room
     }
 

@@ -4,7 +4,8 @@ import Synchronization
 ///
 /// A program has one, ``process``. What it is told by ``use(_:)`` comes first; else, at first use, it
 /// enters the room of the node that `huddle up` runs for this user, as a guest with an identity of its
-/// own. A test that plays several participants in one process makes several and runs each part of it
+/// own. It leaves that room when the node does, and enters the node's next one.
+/// A test that plays several participants in one process makes several and runs each part of it
 /// ``run(_:)`` in its own.
 public final class Conversation: Sendable {
     /// The conversation of the running task: its own, or else the process's.
@@ -150,9 +151,11 @@ public final class Conversation: Sendable {
         Task {
             while state.withLock({ $0.node == nil }) {
                 do throws(EligibilityDiagnosis) {
-                    let node = try await LocalRoom.enter()
+                    let membership = try await LocalRoom.enter()
+                    let node = membership.node
                     guard state.withLock({ $0.node == nil }) else { return await node.stop() }
-                    return await use(node)
+                    await use(node)
+                    return await follow(membership)
                 } catch {
                     // What the program says itself meanwhile counts.
                     if state.withLock({ $0.node == nil }) { become(error) }
@@ -160,5 +163,26 @@ public final class Conversation: Sendable {
                 }
             }
         }
+    }
+
+    /// Looks for the local node's next room once the program has gone with that node.
+    ///
+    /// A program that has left by itself, or was removed, stays out.
+    func follow(_ membership: ProgramMembership) async {
+        let node: Node = membership.node
+        let updates: MailboxSequence<RoomUpdate> = await node.updates()
+        if await node.isMember { _ = await updates.first { $0 == .left } }
+        guard await membership.departure() != nil else { return }
+        // The local node may still be in the room, waiting for its other programs.
+        await node.sleep(for: Node.dismissalTimeout)
+        guard await node.room == nil else { return }
+        let isCurrent: Bool = state.withLock { state in
+            guard state.node === node else { return false }
+            state.following?.cancel()
+            (state.node, state.following, state.isEntering) = (nil, nil, false)
+            return true
+        }
+        await node.stop()
+        if isCurrent { enter() }
     }
 }

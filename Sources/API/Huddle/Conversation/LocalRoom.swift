@@ -8,18 +8,22 @@ import MeshWire
 /// Whoever may open that node's control socket, this user alone, may ask it for an invitation; the
 /// program comes in as its guest, with an identity of its own that ends with it.
 package enum LocalRoom {
-    /// A node of this process that is in the room.
+    /// Enters the room with a node of this process; `socket` replaces the user's own control socket.
     package static func enter(
+        socket: String? = nil,
         adapt: (inout NodeConfiguration) -> Void = { _ in }
-    ) async throws(EligibilityDiagnosis) -> Node {
+    ) async throws(EligibilityDiagnosis) -> ProgramMembership {
         guard let places = Places.ofUser else { throw .noRoom }
+        let socket: String = socket ?? places.controlSocket
         struct Invite: Decodable {
             let link: String
             let interfaces: Set<String>?
         }
         let invite: Invite
+        let status: LocalNodeStatus
         do throws(ControlFailure) {
-            let client = try ControlClient(path: places.controlSocket)
+            let client = try ControlClient(path: socket)
+            status = try client.answer(to: client.send("status"), within: .seconds(5)).decode()
             let request = try client.send("invite.open", [JSON.Member("isForProgram", true)])
             let reply = try client.answer(to: request, within: .seconds(5))
             invite = try reply.decode(Invite.self)
@@ -41,20 +45,39 @@ package enum LocalRoom {
                 await node.stop()
                 throw error
             }
-            return node
+            return ProgramMembership(
+                node: node,
+                owner: InviteLink(invite.link)?.inviter,
+                socket: socket,
+                roomID: status.roomID
+            )
         } catch {
             throw .refused("\(error)")
         }
     }
 
     /// A node of this process in no room, with an identity of its own that ends with it.
+    ///
+    /// It keeps to the interfaces of the user's running node, unless `adapt` selects others.
     package static func start(
+        socket: String? = nil,
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(HuddleError) -> Node {
         guard let places = Places.ofUser else {
             throw HuddleError(.system, "cannot locate your home directory: HOME is not set")
         }
-        return try await Node.start(configuration(places, adapt))
+        var configuration: NodeConfiguration = configuration(places, adapt)
+        if configuration.interfaces == nil, configuration.reach != .loopback {
+            do {
+                configuration.interfaces = try await LocalNodeStatus.query(
+                    socket: socket ?? places.controlSocket
+                )?.interfaces
+            } catch {
+                let message: String = "cannot learn which interfaces to use: \(error.message)"
+                throw HuddleError(.system, message, hint: error.hint)
+            }
+        }
+        return try await Node.start(configuration)
     }
 
     /// Deletes the identity keys and room secrets that older programs store in the runtime folder.

@@ -9,9 +9,10 @@ enum WebCommand {
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let port: UInt16 = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         let seconds: Int = try InviteCommand.lifetime(invocation) ?? 12 * 3600
-        let guests: WebEndpoint? = try invocation.guestEndpoint(enabledBy: "--lan", ["--interface"])
+        let access: GuestAccess? = try GuestAccess(invocation, enabledBy: "--lan", ["--interface"])
         let status: Status = try invocation.ask(.status).decode()
         let socket: String = try ControlSocketPath.path(invocation)
+        let guests: WebEndpoint? = try await access?.endpoint(nodeAt: socket, usesItsRoom: true)
         let site: WebSite = try WebSite(
             socket: socket,
             owner: WebEndpoint(loopbackPort: port),
@@ -69,51 +70,5 @@ extension WebSite {
             lines.append(Terminal.hasColor ? code.text : code.plainText)
         }
         return lines.joined(separator: "\n")
-    }
-}
-
-let guestOptions: [OptionSpecification] = [
-    .value("--guest-port", "PORT", "TCP port for guests (default: 18526, or any if that is taken)"),
-    .value("--guest-host", "NAME", "host name in the guest link (default: this machine's address)"),
-    .value("--cert", "FILE", "serve guests with this PEM certificate, not a self-signed one"),
-    .value("--key", "FILE", "the private key of --cert"),
-    .flag("--plain-http", "serve guests without encryption"),
-]
-
-extension Invocation {
-    /// Where guests connect, or `nil` without `flag`.
-    ///
-    /// `others` are further options that require the flag.
-    func guestEndpoint(
-        enabledBy flag: String,
-        _ others: [String] = []
-    ) throws(Failure) -> WebEndpoint? {
-        guard has(flag) else {
-            guard let stray = (guestOptions.map(\.name) + others).first(where: has) else {
-                return nil
-            }
-            throw .usage("\(stray) requires \(flag)", command: command.name)
-        }
-        let host: String? = value("--guest-host")
-        guard host.map({ $0.wholeMatch(of: /[A-Za-z0-9.-]{1,253}/) != nil }) != false else {
-            throw .usage("--guest-host takes a host name or an IPv4 address", command: command.name)
-        }
-        let certificate: TLSCertificate? =
-            switch (value("--cert"), value("--key"), has("--plain-http")) {
-            case (nil, nil, true): nil
-            case (nil, nil, false): try TLSCertificate(selfSignedIn: ControlSocketPath.places())
-            case (let chain?, let key?, false): try TLSCertificate(chainFile: chain, keyFile: key)
-            default:
-                throw .usage(
-                    "give --cert and --key together, and without --plain-http",
-                    command: command.name
-                )
-            }
-        return try WebEndpoint(
-            interfaces: has("--loopback") ? ["lo"] : interfaces(),
-            port: number("--guest-port", in: 0...UInt16.max),
-            host: host,
-            certificate: certificate
-        )
     }
 }

@@ -14,9 +14,13 @@ enum WatchCommand {
         } catch {
             throw Failure(error)
         }
-        let web: WebSite? = try plan.guests.map { guests throws(Failure) in
+        let guests: WebEndpoint? = try await plan.guests?.endpoint(
+            nodeAt: plan.socket,
+            usesItsRoom: plan.invitation == nil
+        )
+        let web: WebSite? = try guests.map { guests throws(Failure) in
             try WebSite(
-                socket: plan.invitation == nil ? ControlSocketPath.path(invocation) : nil,
+                socket: plan.invitation == nil ? plan.socket : nil,
                 owner: nil,
                 guests: guests,
                 places: ControlSocketPath.places()

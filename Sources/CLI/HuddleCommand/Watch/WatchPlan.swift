@@ -2,7 +2,6 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleMedia
-import HuddleWeb
 import MeshFaults
 import MeshPlayback
 import MeshStore
@@ -29,8 +28,10 @@ struct WatchPlan {
     let isPrivate: Bool
     let isLeadOnly: Bool
     let wantsJSON: Bool
-    /// Where browser guests connect, with `--web`.
-    let guests: WebEndpoint?
+    /// The control socket of this user's node.
+    let socket: String
+    /// How browser guests connect, with `--web`.
+    let guests: GuestAccess?
 
     init(_ invocation: Invocation) throws(Failure) {
         subtitles = try FilePath.arguments(invocation.all("--sub-file")).map {
@@ -53,7 +54,8 @@ struct WatchPlan {
         isLeadOnly = invocation.has("--lead")
         name = try RememberedName.chosen(invocation, try ControlSocketPath.places())
         invitation = try Self.invitation(invocation)
-        guests = try invocation.guestEndpoint(enabledBy: "--web")
+        socket = try ControlSocketPath.path(invocation)
+        guests = try GuestAccess(invocation, enabledBy: "--web")
         player.isHeadless = invocation.has("--headless")
         (player.usesConfiguration, player.hasGroupKeys) = (true, true)
         if let command = invocation.value("--player") {

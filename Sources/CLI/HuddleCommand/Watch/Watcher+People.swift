@@ -86,9 +86,7 @@ extension Watcher {
             // Not renewed by itself: whoever guesses would get as many tries as they like.
             case .inviteBurned(_, let reason):
                 screen.note("the code is no longer valid: \(reason); press i for a new one")
-            case .left:
-                screen.note("this viewer is no longer a member of the room", style: .yellow)
-                ending.end(ExitCode.success)
+            case .left: ending.end(ExitCode.success)
             default: break
             }
         }

@@ -152,8 +152,14 @@ final class Watcher {
         let code = await end.value
         for task in tasks { task.cancel() }
         input.end()
+        let departure: String? = await place.departure()
+        if let departure { screen.note(departure, style: .yellow) }
         screen.end()
+        let dismissal: Task<Void, Never> = Task {
+            if departure != nil { await web?.dismissGuests() }
+        }
         await host.end()
+        await dismissal.value
         return code
     }
 

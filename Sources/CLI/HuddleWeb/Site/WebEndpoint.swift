@@ -13,6 +13,8 @@ package struct WebEndpoint: Sendable {
     /// Links use the first.
     private let hosts: [String]
     private let address: SocketAddress
+    /// The only interface on which other machines can connect, or `nil` for any.
+    private let interface: String?
     /// The ports to try, in order; 0 is any free one.
     private let ports: [UInt16]
 
@@ -20,7 +22,7 @@ package struct WebEndpoint: Sendable {
 
     package init(loopbackPort port: UInt16) {
         (certificate, hosts, ports) = (nil, ["127.0.0.1", "localhost"], [port])
-        address = SocketAddress(127, 0, 0, 1, port: 0)
+        (address, interface) = (SocketAddress(127, 0, 0, 1, port: 0), nil)
     }
 
     /// An endpoint on the IPv4 address of the first of `interfaces`, or on all addresses for `nil`.
@@ -37,18 +39,22 @@ package struct WebEndpoint: Sendable {
             return interface.isLoopback
                 ? 3 : isBridge ? 2 : interface.ipv4?.broadcast == nil ? 1 : 0
         }
-        let addresses: [SocketAddress] = ((try? Interfaces.list()) ?? [])
-            .filter { $0.isUp && interfaces?.contains($0.name) != false }
-            .sorted { rank($0) < rank($1) }.flatMap { $0.addresses.map(\.address) }.filter(\.isIPv4)
+        let usable: [Interface] = ((try? Interfaces.list()) ?? [])
+            .filter { $0.isUp && $0.ipv4 != nil && interfaces?.contains($0.name) != false }
+            .sorted { rank($0) < rank($1) }
+        let addresses: [SocketAddress] = usable.flatMap { $0.addresses.map(\.address) }
+            .filter(\.isIPv4)
         guard let first = addresses.first, interfaces != nil || !first.isLoopback else {
             throw Failure(
                 "noNetwork",
-                "there is no IPv4 address that guests could connect to",
+                "there is no IPv4 address that guests could connect to"
+                    + (interfaces.map { " on \($0.sorted().joined(separator: ", "))" } ?? ""),
                 hint: "connect to a network, or select one with --interface"
             )
         }
         self.certificate = certificate
         address = interfaces == nil ? SocketAddress(0, 0, 0, 0, port: 0) : first
+        interface = interfaces == nil || first.isLoopback ? nil : usable.first?.name
         ports = port.map { [$0] } ?? [Self.defaultGuestPort, 0]
         let literals: [String] = addresses.map { String($0.description.prefix { $0 != ":" }) }
         hosts =
@@ -62,6 +68,7 @@ package struct WebEndpoint: Sendable {
         func start(_ port: UInt16) throws(Failure) -> HTTPServer {
             try HTTPServer(
                 address.with(port: port),
+                interface: interface,
                 certificate: certificate,
                 idleSeconds: 60,
                 handler: handler

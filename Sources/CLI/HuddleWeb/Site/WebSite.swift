@@ -23,6 +23,8 @@ package final class WebSite {
     private var owner: Listener?
     private var guests: Listener?
     private var gateway: GatewayNode?
+    /// Whether guests have lost access with a room, and no other room has been entered since.
+    private var isBetweenRooms: Bool = false
     private var supervisor: Task<Void, Never>?
 
     /// Starts to listen.
@@ -70,7 +72,7 @@ package final class WebSite {
             var (link, failure): (String?, String?) = (nil, nil)
             repeat {
                 do {
-                    try await updateGateway(name: name, invite: invite)
+                    try await updateGateway(name: name, log: log, invite: invite)
                     failure = nil
                 } catch {
                     let message: String = (error as? Failure)?.message ?? "\(error)"
@@ -90,6 +92,15 @@ package final class WebSite {
                 publishAccess()
             } while (try? await Task.sleep(for: .milliseconds(failure == nil ? 250 : 1000))) != nil
         }
+    }
+
+    /// Revokes the guests' links for good, and gives their pages the time to show that.
+    package func dismissGuests() async {
+        supervisor?.cancel()
+        revokeGuests()
+        await supervisor?.value
+        await gateway.take()?.stop()
+        try? await Task.sleep(for: .seconds(2))
     }
 
     package func stop() async {
@@ -122,12 +133,16 @@ package final class WebSite {
     /// Without guests, the gateway would only clutter the mesh, unless there is a film to stream.
     private func updateGateway(
         name: String,
+        log: (String) -> Void,
         invite: () async throws -> ProgramInvitation
     ) async throws {
         let isNeeded: Bool = guests != nil || host.isFilmPlaying
         let hasLeft: Bool = await gateway?.hasLeft == true || host.takeDeparture()
         // Guests were invited to one room only.
-        if hasLeft, guests != nil { revokeGuests() }
+        if hasLeft, guests != nil, !exchange(&isBetweenRooms, with: true) {
+            log("guests have lost access: this machine is no longer in the room that they joined")
+            revokeGuests()
+        }
         if hasLeft || !isNeeded { await gateway.take()?.stop() }
         if gateway == nil, isNeeded {
             gateway = try await GatewayNode(
@@ -137,6 +152,7 @@ package final class WebSite {
                 socket: gatewaySocket,
                 playback: playback
             )
+            isBetweenRooms = false
         }
         gateway?.guests = access.tokens.withLock { $0.guestNames(onlyPresent: true) }
     }

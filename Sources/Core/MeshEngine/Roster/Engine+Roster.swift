@@ -3,7 +3,7 @@ import MeshCrypto
 import MeshMessaging
 import MeshSession
 import MeshTransport
-import MeshWire
+package import MeshWire
 
 /// A removal that waits for its target to leave, because the room has no quorum without it.
 struct Dismissal: Sendable {
@@ -40,7 +40,7 @@ extension Engine {
         guard let link = link(peer) else { return }
         if bytes == [RosterExchange.dismissalType] {
             guard membership.record != nil else { return }
-            isDismissed = true
+            dismissedBy = peer
             consensus?.leave(now: now)
             return
         }
@@ -84,6 +84,16 @@ extension Engine {
             RosterExchange.send(request, to: [target], endpoint: &endpoint, now: now)
         }
         advanceDismissal(now: now)
+    }
+
+    /// The connected programs that this node has admitted.
+    package var connectedPrograms: [NodeID] {
+        peers.filter { roster?.owners[$0] == process.nodeID }
+    }
+
+    mutating func dismissPrograms(now: Instant) {
+        let request: [UInt8] = [RosterExchange.dismissalType]
+        RosterExchange.send(request, to: connectedPrograms, endpoint: &endpoint, now: now)
     }
 
     mutating func advanceDismissal(now: Instant) {
