@@ -2,6 +2,8 @@ import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshCrypto
+import MeshEngine
 
 /// `huddle join`: enters a room with a code or a link.
 enum JoinCommand {
@@ -20,7 +22,6 @@ enum JoinCommand {
             )
         }
         let target = try secret(invocation)
-        overwriteArguments()
         // A typing error needs no node, and sends nothing.
         do {
             _ = try Invitation(target)
@@ -79,7 +80,12 @@ enum JoinCommand {
         }
         if !invocation.operands.isEmpty {
             let word: String = invocation.operands.joined(separator: " ")
-            try refuseReusableLink(word, command: "join")
+            try checkArgument(
+                word,
+                command: "join",
+                alternative: "use 'huddle join' with --link-file FILE or --link-fd N, or run it "
+                    + "without arguments and paste the link"
+            )
             return word
         }
         if let path = invocation.value("--link-file") { return try readFile(path) }
@@ -129,17 +135,26 @@ enum JoinCommand {
             .first { !$0.isEmpty && !$0.hasPrefix("#") } ?? ""
     }
 
-    /// Throws if a word of the command line is a secret that lasts.
-    static func refuseReusableLink(_ word: String, command: String) throws(Failure) {
-        let isReusable = word.contains("?u=0") || word.contains("&u=0")
-        guard isReusable else { return }
+    /// Hides an invitation that was given as an argument, and warns if it is a reusable link.
+    ///
+    /// Throws for a link that is marked as permanent. `alternative` says how else to give it.
+    static func checkArgument(_ word: String, command: String, alternative: String) throws(Failure)
+    {
         overwriteArguments()
-        throw .usage(
-            "a reusable link is a long-lived secret and cannot be passed as an argument, "
-                + "where other users can read it",
-            hint: "use 'huddle join' with --link-file FILE or --link-fd N, or run it "
-                + "without arguments and paste the link",
-            command: command
+        var link: InviteLink?
+        if case .link(let parsed)? = try? Invitation(word).target { link = parsed }
+        guard link?.isSingleUse != false, !word.contains("?u=0"), !word.contains("&u=0") else {
+            throw .usage(
+                "a reusable link is a long-lived secret and cannot be passed as an argument, "
+                    + "where other users can read it",
+                hint: alternative,
+                command: command
+            )
+        }
+        guard let link, link.isSingleUse == nil else { return }
+        Terminal.log(
+            "huddle: warning: this reusable link stays valid after you join, and other users of "
+                + "this machine can read arguments\n        next time, \(alternative)"
         )
     }
 }

@@ -96,7 +96,8 @@ struct WatchPlan {
             )
         }
         guard !words.isEmpty else {
-            guard !invocation.has("--join"), !ControlSocketPath.isServed else { return [] }
+            let isInvited: Bool = invocation.has("--join") || invocation.has("--join-file")
+            guard !isInvited, !ControlSocketPath.isServed else { return [] }
             throw .usage("'huddle watch' needs a FILE or URL, or --join CODE", command: "watch")
         }
         let named: [MediaTarget] = zip(words, FilePath.arguments(words)).map { word, path in
@@ -112,13 +113,24 @@ struct WatchPlan {
     }
 
     private static func invitation(_ invocation: Invocation) throws(Failure) -> Invitation? {
-        guard let text = invocation.value("--join") else {
+        let (word, path): (String?, String?) = (
+            invocation.value("--join"), invocation.value("--join-file")
+        )
+        guard word == nil || path == nil else {
+            throw .usage("--join and --join-file cannot be used together", command: "watch")
+        }
+        guard let text = try path.map(JoinCommand.readFile) ?? word else {
             if invocation.has("--at") { throw .usage("--at requires --join", command: "watch") }
             return nil
         }
         let addresses: [SocketAddress] = try invocation.peerAddresses()
-        try JoinCommand.refuseReusableLink(text, command: "watch")
-        overwriteArguments()
+        if let word {
+            try JoinCommand.checkArgument(
+                word,
+                command: "watch",
+                alternative: "use --join-file FILE"
+            )
+        }
         do {
             var invitation: Invitation = try Invitation(text)
             invitation.addresses = addresses
