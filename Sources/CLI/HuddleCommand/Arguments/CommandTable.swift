@@ -51,6 +51,7 @@ let commandTable: [CommandSpecification] = [
             .value("--player", "COMMAND", "start mpv with this command"),
             .value("--mpv-option", "KEY=VALUE", "pass an option to mpv", repeatable: true),
             .value("--join", "CODE|LINK", "join other viewers with an invitation"),
+            .value("--join-file", "FILE", "the same, with the code or link in this file"),
             atOption("with --join: also look for the host here"),
             portOption,
             interfaceOption,
