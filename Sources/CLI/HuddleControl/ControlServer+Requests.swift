@@ -137,9 +137,13 @@ extension ControlServer {
     }
 
     /// Whether the room has values, and nobody else who is there to keep them.
-    func holdsValuesAlone() async -> Bool {
+    ///
+    /// A node that leaves takes its programs along.
+    func holdsValuesAlone(isLeaving: Bool = false) async -> Bool {
         guard let room = await node.room,
-            await !room.members.contains(where: { !$0.isLocal && $0.isPresent })
+            await !room.members.contains(where: { [id = node.id] in
+                !$0.isLocal && $0.isPresent && !(isLeaving && $0.owner == id)
+            })
         else { return false }
         for session in await room.sessions where await !session.values.all.isEmpty { return true }
         return false

@@ -92,7 +92,7 @@ extension ControlServer {
             try removal.get()
             throw HuddleError.noRoom
         }
-        let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone())
+        let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone(isLeaving: true))
         leftRoom = await roomID()
         let kept: String? = try await node.leaveRoom()
         if case .failure(var failure as ControlFailure) = removal {
