@@ -101,6 +101,11 @@ extension Engine {
 
     package func isConnected(to node: NodeID) -> Bool { link(node) != nil }
 
+    /// Whether a node is connected and acknowledges what it is sent.
+    package func isInReach(_ node: NodeID) -> Bool {
+        isConnected(to: node) && endpoint.statistics(of: node)?.unanswered == nil
+    }
+
     /// Returns the connected node that a received datagram claims to come from.
     package func sender(of datagram: RawSpan) -> NodeID? { endpoint.sender(of: datagram) }
 

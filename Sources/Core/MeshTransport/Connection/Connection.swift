@@ -193,7 +193,8 @@ package struct Connection: Sendable {
         figures.recentRoundTrip = meter.roundTrip?.mean ?? figures.roundTrip
         figures.recentJitter = meter.roundTrip?.jitter ?? figures.jitter
         // Without acknowledgments, the meter learns nothing.
-        figures.loss = isQuiet ? 1 : meter.loss
+        figures.unanswered = unanswered
+        figures.loss = figures.unanswered == nil ? meter.loss : 1
         figures.pacingRate = congestion.rate(smoothed: roundTrip.smoothed)
         figures.windowBytes = congestion.window
         figures.inFlightBytes = inFlightBytes
@@ -201,6 +202,15 @@ package struct Connection: Sendable {
         figures.datagramBytes = path.datagramBytes
         figures.bufferedBytes = Int(clamping: receiveWindow.held)
         return figures
+    }
+
+    /// How long an overdue acknowledgment has been awaited.
+    ///
+    /// Probes keep leaving during the wait, so the last packet tells the time.
+    private var unanswered: Duration? {
+        guard let unacknowledgedSince else { return nil }
+        let wait: Duration = max(lastSent, lastHeard) - unacknowledgedSince
+        return wait > configuration.quietAfter + roundTrip.smoothed * 2 ? wait : nil
     }
 
     /// Sends a PING, unless a packet that asks for an acknowledgment has left since `instant`.

@@ -12,7 +12,9 @@ public struct TransportStatistics: Hashable, Sendable {
     package var recentRoundTrip: Duration = .zero
     /// The mean difference between consecutive round-trip times of the last 4 s.
     package var recentJitter: Duration = .zero
-    /// The share of the packets sent in the last 8 s that did not arrive.
+    /// How long the peer has acknowledged nothing, once that is a second longer than two round trips.
+    package var unanswered: Duration?
+    /// The share of the packets sent in the last 8 s that did not arrive; 1 while none is acknowledged.
     public var loss: Double = 0
     /// Bytes a second the peer acknowledged lately.
     public var deliveryRate: Double = 0
