@@ -15,6 +15,27 @@ extension Node {
     /// Whether the node is in no room because a member removed it.
     package var isEvicted: Bool { phase == .left(.evicted) }
 
+    /// Why the node's last room ended for it, until it looks for another one.
+    package var roomExit: RoomExit? {
+        if case .left(let exit) = phase { exit } else { nil }
+    }
+
+    /// Whether a member is there.
+    ///
+    /// A node that is suspended, recovering or unable to write installs no view, so its state does
+    /// not show who has gone.
+    func countsAsPresent(_ member: RoomMember, isLocal: Bool) -> Bool {
+        let node: NodeID = member.process.nodeID
+        guard !engine.isRecovering else { return isLocal || engine.isInReach(node) }
+        let isCurrent: Bool = view?.suspension == nil && storeFailure == nil
+        return member.isPresent && (isLocal || isCurrent || engine.isInReach(node))
+    }
+
+    /// The participants of all sessions, with their nodes' keys.
+    package var participantKeys: [(id: ParticipantID, key: NodeID)] {
+        (engine.room?.sessions ?? []).flatMap(\.participants).map { ($0.id, $0.process.nodeID) }
+    }
+
     /// The present instant, as the run loop read it.
     package var now: Instant { loop.turnInstant }
 

@@ -88,9 +88,21 @@ public struct Values: Sendable {
 
     /// Changes from now on, in the order of the room's log.
     ///
-    /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole.
+    /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole. The sequence
+    /// finishes when the session ends or the node leaves the room.
     public func changes() async -> MailboxSequence<ValueChange> {
         await node.withHub(of: session) { hub, _ in hub.observers.values.subscribe() }
+    }
+
+    /// The present values as changes, followed without a gap by the changes from now on.
+    package func replay() async -> MailboxSequence<ValueChange> {
+        await node.withHub(of: session) { [session] hub, node in
+            let present: [ValueChange] = (node.state(of: session)?.values.entries ?? [])
+                .compactMap { entry in
+                    Value(entry.value).map { ValueChange(key: entry.key, value: $0) }
+                }
+            return hub.observers.values.subscribe(startingWith: present)
+        }
     }
 
     private func write(_ command: RoomCommand) async throws(ValueError) -> Revision {
