@@ -23,12 +23,12 @@ extension Node {
             let node: NodeID = member.process.nodeID
             // A recovered state still lists the processes from before the restart.
             let isLocal: Bool = engine.isRecovering ? node == id : member.process == engine.process
+            let isPresent: Bool = countsAsPresent(member, isLocal: isLocal)
             return Member(
                 node: node,
                 name: shown(member.process).profile.name,
-                isPresent: engine.isRecovering
-                    ? isLocal || engine.isConnected(to: node) : member.isPresent,
-                isLeader: member.process == leader,
+                isPresent: isPresent,
+                isLeader: member.process == leader && isPresent,
                 isLocal: isLocal,
                 owner: engine.roster?.owners[node],
                 hasTemporaryKey: member.process.kind == .temporary

@@ -94,7 +94,7 @@ public struct Member: Hashable, Sendable {
     public let node: NodeID
     /// The name it shows; empty if it shows none.
     public let name: String
-    /// Whether it is in the view.
+    /// Whether it is in the view and, while this node cannot change its view, also in reach.
     public let isPresent: Bool
     /// Whether it leads the view.
     public let isLeader: Bool
