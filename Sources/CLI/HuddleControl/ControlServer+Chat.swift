@@ -34,41 +34,6 @@ extension ChatReceipt {
 }
 
 extension ControlServer {
-    // MARK: Subscriptions
-
-    func subscribe(_ id: Int, to topic: String, session: String?, key: String?) async throws {
-        switch topic {
-        case "chat":
-            _ = try await enterChat()
-            let connection = connection(id)
-            connection?.topics.insert(topic)
-            connection?.owed += chat.history.map { Line.event(.chat, $0) }
-        case "room", "invites", "notices":
-            _ = try await requireRoom()
-            connection(id)?.topics.insert(topic)
-        case "values":
-            try await subscribeValues(id, session: session, key: key)
-        default:
-            throw ControlFailure(
-                "request",
-                "unknown topic '\(topic)'; use chat, invites, notices, room or values",
-                exit: 2
-            )
-        }
-    }
-
-    private func subscribeValues(_ id: Int, session: String?, key: String?) async throws {
-        let changes = try await readValues(session, true).changes()
-        let topic = "values \(id) \(key ?? "")"
-        connection(id)?.topics.insert(topic)
-        let task = Task {
-            for await change in changes where key == nil || change.key == key {
-                self.publish(topic, .value, ValueInfo(change.key, change.value))
-            }
-        }
-        connection(id)?.tasks.append(task)
-    }
-
     // MARK: Chat
 
     func sendChat(_ text: String, guest: String?) async throws -> ChatReceipt {
@@ -87,7 +52,9 @@ extension ControlServer {
         let author: String = line.author(sentBy: node.configuration.displayName)
         record(ChatEvent(from: author, text: text, isLocal: true))
         // Who is away seldom comes back while somebody waits for the prompt.
-        let patience: Duration = others.allSatisfy(\.isPresent) ? .seconds(30) : .seconds(5)
+        let present: [NodeID] = await node.members.filter(\.isPresent).map(\.node)
+        let areAllPresent: Bool = others.allSatisfy { $0.isPresent && present.contains($0.node) }
+        let patience: Duration = areAllPresent ? .seconds(30) : .seconds(5)
         var missed: Set<ParticipantID> = []
         do {
             try await session.send(line.payload, on: ChatRoom.channel, deadline: patience)
@@ -98,10 +65,10 @@ extension ControlServer {
             default: throw error
             }
         }
-        func names(_ list: [Participant]) -> [String] { list.map { shown($0.name, $0.node) } }
+        func named(_ list: [Participant]) -> [String] { list.map { shown($0.name, $0.node) } }
         return ChatReceipt(
-            delivered: names(others.filter { !missed.contains($0.participantID) }),
-            missed: names(others.filter { missed.contains($0.participantID) })
+            delivered: named(others.filter { !missed.contains($0.participantID) }),
+            missed: named(others.filter { missed.contains($0.participantID) })
                 + outside.map { shown($0.name, $0.node) }
         )
     }
@@ -184,7 +151,7 @@ extension ControlServer {
         ChatEvent(
             from: shown(who.name, who.node),
             fingerprint: who.node.fingerprint,
-            label: await label(who.name, who.node)
+            label: await names.directory().label(of: who.node)
         )
     }
 
@@ -201,6 +168,7 @@ extension ControlServer {
         for await update in updates {
             switch update {
             case .inviteUsed(let slot, let guest):
+                invites.noteUsed(slot)
                 watch { server in
                     // A guest's name follows its admission.
                     for _ in 0..<40 where await server.node.name(of: guest).isEmpty {
@@ -209,9 +177,7 @@ extension ControlServer {
                     let name: String = server.shown(await server.node.name(of: guest), guest)
                     server.publish("invites", .inviteUsed, InviteEvent(slot: slot, name: name))
                 }
-            case .inviteBurned(let slot, let reason):
-                publish("invites", .inviteBurned, InviteEvent(slot: slot, reason: reason))
-            case .nameChanged(let member, _): await noteMembers(renamed: member)
+            case .inviteBurned(let slot, let reason): announceEnd(ofInvite: slot, reason)
             case .view(let view): await publishView(view)
             case .merged(let summary):
                 let event = MergeEvent(
@@ -229,6 +195,8 @@ extension ControlServer {
             case .left:
                 // What was said there stays there.
                 chat = ChatRoom()
+                notices.removeAll()
+                await announceDeparture(isReplaced: isReplacingRoom)
             default: break
             }
             await followChat()
@@ -253,7 +221,7 @@ extension ControlServer {
             size: view.members.count,
             isUsable: view.isUsable
         )
-        if let leader = view.leader { event.leader = shown(await node.name(of: leader), leader) }
+        if let leader = view.leader { event.leader = await names.directory().name(of: leader) }
         publish("room", .view, event)
     }
 }

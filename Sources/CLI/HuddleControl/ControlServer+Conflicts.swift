@@ -64,15 +64,19 @@ extension ControlServer {
     // MARK: Words
 
     func describe(_ conflict: Conflict) async -> ConflictInfo {
-        let participants = await Session(id: conflict.session, node: node).participants
+        let directory: MemberDirectory = await names.directory()
+        var authors: [ParticipantID: String] = [:]
+        for author in conflict.authors {
+            authors[author] = await names.key(of: author).map(directory.name)
+        }
         return ConflictInfo(
             session: hexadecimal(conflict.session.bytes),
             about: word(conflict.subject),
             key: conflict.key,
             activity: await node.activity(of: conflict.session),
             base: describe(conflict.base),
-            kept: describe(conflict.kept, participants),
-            lost: conflict.lost.map { describe($0, participants) }
+            kept: describe(conflict.kept, authors),
+            lost: conflict.lost.map { describe($0, authors) }
         )
     }
 
@@ -80,15 +84,17 @@ extension ControlServer {
         SettledConflict(session: hexadecimal(id.bytes), about: word(subject), key: key)
     }
 
-    /// One side; an author that has left is shown by the start of its identifier.
-    private func describe(_ side: Conflict.Side, _ known: [Participant]) -> ConflictInfo.Side {
+    /// One side; an author that this node has never met is shown by the start of its identifier.
+    private func describe(
+        _ side: Conflict.Side,
+        _ authors: [ParticipantID: String]
+    ) -> ConflictInfo.Side {
         let content: ConflictInfo.Content = describe(side.content)
         let id: String? = side.author.map { hexadecimal($0.bytes) }
-        let author: Participant? = known.first { $0.participantID == side.author }
         return ConflictInfo.Side(
             value: content.value,
             encoding: content.encoding,
-            author: author.map { shown($0.name, $0.node) } ?? id.map { String($0.prefix(8)) },
+            author: side.author.flatMap { authors[$0] } ?? id.map { String($0.prefix(8)) },
             participant: id,
             revision: side.revision?.description
         )

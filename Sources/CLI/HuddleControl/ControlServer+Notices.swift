@@ -43,6 +43,9 @@ struct NoticeLog {
         }
     }
 
+    /// Forgets the notices; their numbers are not used again.
+    mutating func removeAll() { entries = [] }
+
     mutating func noteAnswer(_ number: Int) {
         guard let index = entries.firstIndex(where: { $0.number == number }) else { return }
         entries[index].isAnswered = true

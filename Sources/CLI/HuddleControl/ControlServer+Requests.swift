@@ -29,13 +29,13 @@ extension ControlServer {
         case .closeRoom: try await requireRoom().node.closeRoster()
         case .openInvite(let uses, let seconds, let isForProgram):
             let lifetime: Duration = .seconds(seconds ?? 600)
-            return try await describe(
-                requireRoom().node.invite(
-                    uses: uses ?? 1,
-                    lifetime: lifetime,
-                    isForProgram: isForProgram == true
-                )
+            let invite: Invite = try await requireRoom().node.invite(
+                uses: uses ?? 1,
+                lifetime: lifetime,
+                isForProgram: isForProgram == true
             )
+            invites.noteOpened(invite.slot, uses: uses ?? 1)
+            return describe(invite)
         case .listInvites: return InviteList(invites: await node.invites.map(describe))
         case .closeInvites(let slot): await node.closeInvites(slot: slot)
         case .setFault(let cut, let to, let conditions, let direction, let duration):
@@ -50,18 +50,11 @@ extension ControlServer {
         case .clearFaults(let cutsOnly):
             await node.withFaults { $0.remove { cutsOnly != true || $0.rule.isCut } }
             return await listFaults()
-        case .probe(let plan): try await probe(plan, on: connection)
+        case .probe(let plan): try await whileInRoom { try await $0.probe(plan, on: connection) }
         case .listFaults: return await listFaults()
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
         case .sendChat(let text, let guest): return try await sendChat(text, guest: guest)
-        case .sendFile(let path, let names):
-            var recipients: [NodeID] = []
-            for name in names ?? [] {
-                recipients.append(try await member(name, includingPrograms: false))
-            }
-            return FileReply(
-                file: try await files.send(FilePath(percentEncoded: path), to: recipients)
-            )
+        case .sendFile(let path, let to): return try await sendFile(path, to: to ?? [])
         case .acceptFile(let file, let folder):
             return FileReply(
                 file: try await files.accept(file, into: folder.map(FilePath.init(percentEncoded:)))

@@ -44,6 +44,7 @@ extension ControlServer {
         var invitation: Invitation = try Invitation(text)
         invitation.addresses = addresses
         let unused = await leaveUnusedRoom()
+        defer { if unused != nil { isReplacingRoom = false } }
         let room: Room
         do throws(JoinError) {
             room = try await node.join(invitation)
@@ -53,6 +54,7 @@ extension ControlServer {
             if let unused, error != .cancelled {
                 unusedRoom = try? await node.createRoom(named: unused).name
             }
+            if unused != nil, await node.room == nil { await announceDeparture(isReplaced: false) }
             throw error
         }
         return await describe(room)
@@ -63,9 +65,12 @@ extension ControlServer {
     /// A room that somebody ever entered, that has an open invitation, or that holds a value, is
     /// never left unasked.
     private func leaveUnusedRoom() async -> String? {
+        guard await isRoomUnused(), !isReplacingRoom else { return nil }
+        isReplacingRoom = true
         // A failure to leave shows at once, as `alreadyInRoom`.
-        guard await isRoomUnused(), (try? await node.room?.leave()) != nil else { return nil }
-        return unusedRoom.take()
+        let name: String? = (try? await node.room?.leave()) == nil ? nil : unusedRoom.take()
+        isReplacingRoom = name != nil
+        return name
     }
 
     func isRoomUnused() async -> Bool {
@@ -75,13 +80,6 @@ extension ControlServer {
         else { return false }
         for session in await room.sessions where await !session.values.all.isEmpty { return false }
         return true
-    }
-
-    func adoptPrimary() async throws -> Adoption {
-        let room = try await requireRoom()
-        let wasPrimary = await room.view?.isPrimary ?? false
-        try await room.adoptPrimary()
-        return Adoption(wasPrimary: wasPrimary)
     }
 
     func leaveRoom() async throws -> LeftRoom {

@@ -14,7 +14,8 @@ extension ControlServer {
         let incompatible: [Status.Mismatch] = status.versionMismatches.map {
             Status.Mismatch(address: "\($0.address)", protocolVersion: Int($0.version))
         }
-        let keyChanges: [KeyChange] = await node.members.compactMap(keyChange)
+        let directory: MemberDirectory = await names.directory()
+        let keyChanges: [KeyChange] = directory.keyChanges
         return await Status(
             node: Status.Process(
                 name: node.configuration.displayName,
@@ -28,7 +29,7 @@ extension ControlServer {
                 interfaces: node.configuration.interfaces?.sorted(),
                 bufferBytes: node.bufferBytes
             ),
-            room: room(status),
+            room: room(status, directory),
             sessions: sessions(),
             invites: node.openSlots.map { $0 < 10 ? "0\($0)" : "\($0)" },
             incompatible: incompatible.isEmpty ? nil : incompatible,
@@ -45,7 +46,7 @@ extension ControlServer {
         )
     }
 
-    private func room(_ status: EngineStatus) async -> Status.Room? {
+    private func room(_ status: EngineStatus, _ directory: MemberDirectory) async -> Status.Room? {
         let phase: Status.Phase =
             switch status.phase {
             case .none: .none
@@ -69,7 +70,7 @@ extension ControlServer {
                 ? chat.guests : await chat.session.map(GuestList.init)?.names(at: member.node) ?? []
             members.append(
                 Status.Member(
-                    name: shown(member.name, member.node),
+                    name: directory.name(of: member.node),
                     fingerprint: member.node.fingerprint,
                     isPresent: member.isPresent,
                     isLeader: member.isLeader,
@@ -79,14 +80,24 @@ extension ControlServer {
                 )
             )
         }
+        // The engine's figure is current, unlike the view's, but includes members that it only hears.
+        let quorum: Status.Quorum? = status.view?.suspension.map {
+            Status.Quorum(
+                have: min($0.have, max(members.count(where: \.isPresent), 1)),
+                need: $0.need
+            )
+        }
+        let leader: String? = view?.leader?.fingerprint
+        let listed: [Status.Member] = members.filter { $0.fingerprint == leader }
+        let isLeaderAway: Bool = !listed.isEmpty && !listed.contains(where: \.isPresent)
         return await Status.Room(
             phase: phase,
             name: room.name,
             epoch: view?.epoch.description,
-            leader: .some(view?.leader?.fingerprint),
+            leader: .some(isLeaderAway ? nil : leader),
             isPrimary: view?.isPrimary,
             policy: room.policy.word,
-            suspended: view?.suspension.map { Status.Quorum(have: $0.have, need: $0.need) },
+            suspended: quorum,
             isUsable: view?.isUsable,
             conflicts: room.conflicts.count,
             viewSize: view?.members.count,
@@ -104,7 +115,7 @@ extension ControlServer {
     }
 
     /// Why the room is left, if it was not this node's wish.
-    private static func words(_ exit: RoomExit) -> String? {
+    static func words(_ exit: RoomExit) -> String? {
         switch exit {
         case .leaving: nil
         case .removed: "the room removed this node"
@@ -117,6 +128,8 @@ extension ControlServer {
 
     func sessions() async -> [SessionInfo] {
         guard let room = await node.room else { return [] }
+        let directory: MemberDirectory = await names.directory()
+        let present: [NodeID] = await room.members.filter(\.isPresent).map(\.node)
         var list: [SessionInfo] = []
         for session in await room.sessions {
             var participants: [SessionInfo.Participant] = []
@@ -124,11 +137,11 @@ extension ControlServer {
                 participants.append(
                     SessionInfo.Participant(
                         id: hexadecimal(who.participantID.bytes),
-                        name: shown(who.name, who.node),
+                        name: directory.name(of: who.node),
                         number: Int(who.number),
-                        isPresent: who.isPresent,
+                        isPresent: who.isPresent && present.contains(who.node),
                         fingerprint: who.node.fingerprint,
-                        label: await label(who.name, who.node)
+                        label: directory.label(of: who.node)
                     )
                 )
             }
@@ -141,7 +154,7 @@ extension ControlServer {
                     activity: activity?.identifier ?? "",
                     title: metadata.title,
                     fallbackURL: metadata.address,
-                    lead: lead.map { shown($0.name, $0.node) },
+                    lead: lead.map { directory.name(of: $0.node) },
                     participants: participants
                 )
             )
@@ -153,35 +166,36 @@ extension ControlServer {
         _ = try await requireRoom()
         let status = await node.status
         let now = SystemClock.now()
-        let members = await node.members
-        let others = members.filter { !$0.isLocal }
+        let directory: MemberDirectory = await names.directory()
+        let others = await node.members.filter { !$0.isLocal }
         let peers = others.map { member -> PeerInfo in
             let link = status.links.first { $0.process.nodeID == member.node }
-            let helper = status.relays.first { $0.process.nodeID == member.node }?.helper.nodeID
-            let via = helper.map { helper in
-                shown(members.first { $0.node == helper }?.name ?? "", helper)
-            }
+            let own: PeerState = PeerState(link, now: now)
+            // The transport's relay comes first, and counts only while the connection works.
+            let isBrokenRelay: Bool = link != nil && link?.address == nil && own != .relayed
+            let via: String? =
+                isBrokenRelay
+                ? nil
+                : status.relays.first { $0.process.nodeID == member.node }
+                    .map { directory.name(of: $0.helper.nodeID) }
+            let state: PeerState = via == nil ? own : .relayed
             let silence = link?.lastHeard.map { now - $0 }
-            // A node that lives is heard several times a second.
-            let isSilent = silence.map { $0 > .seconds(3) } ?? false
-            let state =
-                via != nil
-                ? "relayed"
-                : link == nil ? "unreachable" : isSilent ? "silent" : "connected"
             let figures: TransportStatistics? = link?.transport
+            let current: TransportStatistics? = figures?.unanswered == nil ? figures : nil
             return PeerInfo(
-                name: shown(member.name, member.node),
+                name: directory.name(of: member.node),
                 fingerprint: member.node.fingerprint,
                 isLeader: member.isLeader,
                 isPresent: member.isPresent,
-                state: state,
+                state: state.rawValue,
                 via: via,
                 address: link?.address?.description,
                 isDiscovered: link?.isDiscovered,
                 silentMilliseconds: milliseconds(silence),
-                rttMilliseconds: milliseconds(figures?.recentRoundTrip),
+                unansweredMilliseconds: milliseconds(figures?.unanswered),
+                rttMilliseconds: milliseconds(current?.recentRoundTrip),
                 rttMinimumMilliseconds: milliseconds(figures?.roundTripMinimum),
-                jitterMilliseconds: milliseconds(figures?.recentJitter),
+                jitterMilliseconds: milliseconds(current?.recentJitter),
                 lossPercent: figures.map { ($0.loss * 10_000).rounded() / 100 },
                 datagramsSent: figures?.packetsSent,
                 datagramsReceived: figures?.packetsReceived,
@@ -191,7 +205,9 @@ extension ControlServer {
                 retransmittedBytes: figures?.retransmittedBytes
             )
         }
-        let offline: [MemberKey] = await offlineMembers()
+        let offline: [MemberKey] = directory.entries.filter(\.isOffline).map {
+            directory.describe($0.key)
+        }
         return PeerList(peers: peers, offline: offline.isEmpty ? nil : offline)
     }
 

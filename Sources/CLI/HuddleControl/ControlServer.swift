@@ -15,14 +15,16 @@ package actor ControlServer {
     private var nextConnection = 1
     var chat = ChatRoom()
     var notices = NoticeLog()
-    var knownKeys: KnownKeys
-    var isSavingKeys: Bool = false
+    var invites: InviteLedger = InviteLedger()
+    let names: NameService
     let probes: ProbeService
     let files: FileService
     private var watches: [Int: Task<Void, Never>] = [:]
     private var nextWatch = 1
     /// The room that `huddle up` made because there was none, until it gives way to an invitation.
     var unusedRoom: String?
+    /// Whether a join is taking the node out of its unused room and into another one.
+    var isReplacingRoom: Bool = false
     var leftRoom: String?
     let started: Instant
     /// Called when somebody asks the node to stop.
@@ -51,9 +53,9 @@ package actor ControlServer {
         self.node = node
         loop = node.loop
         probes = ProbeService(node: node)
-        files = FileService(node: node, policy: accept, log: log)
+        names = NameService(node: node, log: log)
+        files = FileService(node: node, names: names, policy: accept, log: log)
         (self.version, self.log) = (version, log)
-        knownKeys = KnownKeys(path: node.configuration.places.data + "/known-keys")
         self.onNotice = onNotice
         self.onDown = onDown
         started = SystemClock.now()
@@ -80,7 +82,14 @@ package actor ControlServer {
         watch { await $0.followNotices() }
         watch { await $0.probes.run() }
         watch { await $0.files.run() }
+        watch { await $0.names.run() }
         watch { await $0.repair() }
+        watch { server in
+            while (try? await Task.sleep(for: .seconds(1))) != nil {
+                await server.names.tick()
+                await server.announceClosedInvites()
+            }
+        }
     }
 
     /// Restores a control socket that was deleted, and a room record that could not be written.
@@ -111,7 +120,7 @@ package actor ControlServer {
         if let registration { loop.remove(registration) }
         registration = nil
         listener.close()
-        saveKeys()
+        names.assumeIsolated { $0.save() }
         for task in watches.values { task.cancel() }
         watches = [:]
         for id in connections.keys { close(id) }
@@ -219,6 +228,11 @@ package actor ControlServer {
         }
     }
 
+    /// Sends an event to one connection, unless it has closed.
+    func publish(_ kind: EventKind, _ body: any Encodable, to id: Int) {
+        if let connection = connections[id] { send(Line.event(kind, body), to: connection) }
+    }
+
     /// Channels that are collected, for all connections together.
     var collectorCount: Int { connections.values.reduce(0) { $0 + $1.readers.count } }
 
@@ -246,7 +260,7 @@ package actor ControlServer {
     private func close(_ id: Int) {
         guard let connection = connections.removeValue(forKey: id) else { return }
         loop.remove(connection.registration)
-        for task in connection.tasks { task.cancel() }
+        for task in connection.tasks + connection.watches.values { task.cancel() }
         for reader in connection.readers.values { reader.task?.cancel() }
     }
 }
@@ -270,6 +284,8 @@ final class ControlConnection {
     var pending = 0
     var tasks: [Task<Void, Never>] = []
     var topics: Set<String> = []
+    /// The tasks that serve its subscriptions to values.
+    var watches: [Int: Task<Void, Never>] = [:]
     /// Channels whose messages this program collects.
     var readers: [ReaderKey: MessageCollector] = [:]
     /// Events that must come behind the answer to the subscription.

@@ -1,9 +1,27 @@
+import Huddle
+
 /// The value of `event` in a line sent to subscribers.
 package enum EventKind: String, Sendable {
     case chat, joined, away, returned, left
     case inviteUsed, inviteBurned
     case view, merged, conflict, settled
     case value, notice, sample
+    case roomLeft, ended
+}
+
+/// The node is no longer in its room; sent on the topic `room`.
+package struct DepartureEvent: Codable, Sendable {
+    package let reason: String
+    /// Whether the room was unused, and a join is putting another one in its place.
+    package let isReplaced: Bool
+}
+
+/// The last event of a subscription whose session or room has ended.
+struct EndEvent: Encodable, Sendable {
+    let topic: String
+    let session: String?
+    let key: String?
+    let error: ControlFailure
 }
 
 /// A chat line, or a change of presence, which has only `from`.

@@ -1,4 +1,4 @@
-package import Huddle
+import Huddle
 import MeshCrypto
 package import MeshFaults
 package import MeshWire
@@ -38,7 +38,7 @@ package struct FaultList: Codable, Sendable {
     package let active: [Active]?
     package var warnings: [String]?
 
-    package init(_ entries: [FaultRules.Entry], members: [Member], now: Instant) {
+    package init(_ entries: [FaultRules.Entry], members: [MemberKey], now: Instant) {
         let all: [FaultRule] = entries.map(\.rule)
         conditions = all.last { $0.peer == nil && !$0.isCut }?.conditions?.description ?? ""
         rules = all.compactMap { rule in
@@ -48,7 +48,9 @@ package struct FaultList: Codable, Sendable {
         cuts = all.filter(\.isCut).compactMap { $0.peer.map(Self.text) }
         active = entries.map { entry in
             let counters: LinkCounters = entry.counters
-            let name: String? = members.first { .node($0.node) == entry.rule.peer }?.name
+            let name: String? = members.first {
+                NodeID(fingerprint: $0.fingerprint).map(FaultPeer.node) == entry.rule.peer
+            }?.name
             return Active(
                 number: entry.id,
                 peer: name.flatMap { $0.isEmpty ? nil : $0 } ?? entry.rule.peer.map(Self.text),

@@ -28,7 +28,13 @@ package struct SessionList: Codable, Sendable { package let sessions: [SessionIn
 package struct ValueList: Codable, Sendable { package let values: [ValueInfo] }
 package struct NoticeList: Codable, Sendable { package let notices: [NoticeInfo] }
 package struct InviteList: Codable, Sendable { package let invites: [InviteInfo] }
-package struct Adoption: Codable, Sendable { package let wasPrimary: Bool }
+
+/// The response to `room.adopt`, once this side of the room is the primary one.
+package struct Adoption: Codable, Sendable {
+    package let wasPrimary: Bool
+    /// The other members on this side.
+    package var members: [String]?
+}
 
 /// The response to `down`.
 package struct Shutdown: Codable, Sendable {

@@ -34,9 +34,11 @@ package actor RoomLog {
         Task { for await (peer, change) in changes { await log(change, of: peer) } }
     }
 
-    private func name(_ id: NodeID) async -> String {
-        let name: String =
+    /// `known` has the names of members that are offline.
+    private func name(_ id: NodeID, _ known: KnownKeys? = nil) async -> String {
+        var name: String =
             if let member = members[id] { member.name } else { await node.name(of: id) }
+        if name.isEmpty, let known { name = known.name(of: id) }
         return name.isEmpty ? id.shortFingerprint : "\(name) (\(id.shortFingerprint))"
     }
 
@@ -73,7 +75,8 @@ package actor RoomLog {
             write("wrong guess at invitation \(slot) from \(source)")
         case .removed(.zero, let author): write("\(await name(author)) removed all unlisted keys")
         case .removed(let member, let author):
-            write("\(await name(member)) was removed by \(await name(author))")
+            let known: KnownKeys = KnownKeys(in: node.configuration.places)
+            write("\(await name(member, known)) was removed by \(await name(author, known))")
         case .evicted: write(Self.evicted)
         case .secretsNotLocked:
             write("cannot lock the keys in memory, so they may reach swap; raise 'ulimit -l'")

@@ -135,6 +135,8 @@ package struct PeerInfo: Codable, Sendable {
     /// Whether its multicast beacons arrive.
     package var isDiscovered: Bool?
     package var silentMilliseconds: Double?
+    /// Present while its acknowledgments are overdue; the recent round-trip figures are then absent.
+    package var unansweredMilliseconds: Double?
     package var rttMilliseconds: Double?
     package var rttMinimumMilliseconds: Double?
     package var jitterMilliseconds: Double?

@@ -41,6 +41,7 @@ enum ChatCommand {
 
     private static func converse(_ invocation: Invocation) throws(Failure) -> Int32 {
         let client = try invocation.connect()
+        try client.ask(.subscribe(topic: "room"))
         try client.ask(.subscribe(topic: "chat"), within: .seconds(30))
         if !invocation.wantsJSON, Terminal.isInteractive {
             Terminal.print(
@@ -63,6 +64,9 @@ enum ChatCommand {
                 let line = String(decoding: typed[..<end], as: UTF8.self).trimmed
                 typed.removeSubrange(...end)
                 guard !line.isEmpty else { continue }
+                while let event = try client.nextEvent(within: .zero) {
+                    try show(event, invocation)
+                }
                 do {
                     try ChatReceipt.checkLength(of: line)
                     let reply = try client.ask(.sendChat(text: line), within: .seconds(45))
@@ -78,10 +82,22 @@ enum ChatCommand {
     }
 
     private static func show(_ line: ControlReply, _ invocation: Invocation) throws(Failure) {
+        let kind: EventKind? = line.header.event.flatMap(EventKind.init)
+        if kind == .roomLeft {
+            // Otherwise the next line would go to whatever room the node enters next.
+            let departure: DepartureEvent = try line.decode()
+            guard !departure.isReplaced else { return }
+            throw Failure(
+                "noRoom",
+                departure.reason,
+                hint: "run 'huddle chat' again once the node is in a room"
+            )
+        }
+        guard [.chat, .joined, .left, .away, .returned].contains(kind) else { return }
         guard !invocation.wantsJSON else { return Terminal.print(line.json) }
         let event: ChatEvent = try line.decode()
         let name = (event.label ?? event.from).printable
-        switch line.header.event.flatMap(EventKind.init) {
+        switch kind {
         case .chat:
             guard event.isLocal != true || event.isHistory == true || !Terminal.isInteractive else {
                 return

@@ -221,6 +221,14 @@ enum DoctorCommand {
         if let via = peer.via {
             return Finding("peers", "\(peer.name): relayed by \(via)", .warning, fix: fix)
         }
+        if peer.state == "unreachable", peer.unansweredMilliseconds != nil {
+            return Finding(
+                "peers",
+                "\(peer.name): its packets arrive, but it does not receive this node's",
+                .warning,
+                fix: "run 'huddle doctor' on \(peer.name) to check its firewall"
+            )
+        }
         guard peer.state == "connected", let address = peer.address else {
             return Finding("peers", "\(peer.name): \(peer.state)", .warning, fix: fix)
         }

@@ -75,7 +75,7 @@ enum FilesCommand {
                     ? "\(state) \(done * 100 / max(file.bytes, 1))%" : "\(state)"
             }
             let peers: [String] = file.recipients.map {
-                "\($0.name) \(words($0.state, $0.bytesDone))"
+                "\($0.label ?? $0.name) \(words($0.state, $0.bytesDone))"
             }
             let state: String =
                 file.failure.map { "failed: \($0)" }
@@ -84,7 +84,10 @@ enum FilesCommand {
                     : file.state == .complete
                         ? "saved as \(file.path ?? "")" : words(file.state, file.bytesDone))
             grid.add(
-                [file.id, file.name, file.size, file.isLocal ? "you" : file.from, state].map(
+                [
+                    file.id, file.name, file.size, file.isLocal ? "you" : file.label ?? file.from,
+                    state,
+                ].map(
                     \.printable
                 )
             )
@@ -126,7 +129,7 @@ extension ControlClient {
             guard lastListed.duration(to: .now) < .seconds(2) else {
                 throw Failure(
                     "noFile",
-                    "the file was withdrawn from the room, or its source has changed"
+                    "the file was withdrawn, its source has changed, or this node is in another room"
                 )
             }
             _ = try nextEvent(within: .milliseconds(100))

@@ -91,8 +91,7 @@ enum SendCommand {
         }
         var code: Int32 = ExitCode.success
         for peer in file.recipients {
-            let who: String =
-                peer.name.isEmpty ? String(peer.fingerprint.prefix(8)) : peer.name.printable
+            let who: String = (peer.label ?? peer.name).printable
             switch peer.state {
             case .complete: if !isQuiet { Terminal.print("\(who) received \(name)") }
             case .declined: if !isQuiet { Terminal.print("\(who) declined \(name)") }

@@ -59,9 +59,11 @@ enum AdoptCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         try invocation.run(.adoptPrimary) { (answer: Adoption) in
-            answer.wasPrimary
+            let others: String = (answer.members ?? []).joined(separator: ", ").printable
+            return answer.wasPrimary
                 ? "this partition is already the primary; nothing to do"
-                : "this partition is now the primary; run 'huddle status' to see its members"
+                : "this partition is now the primary: this node "
+                    + (others.isEmpty ? "alone" : "and \(others)")
         }
     }
 }

@@ -91,9 +91,9 @@ enum StatusCommand {
                 with: "",
                 maxReplacements: 1
             )
-            let names = session.participants.map { ($0.label ?? $0.name).printable }.joined(
-                separator: ", "
-            )
+            let names = session.participants.map {
+                ($0.label ?? $0.name).printable + ($0.isPresent ? "" : " (away)")
+            }.joined(separator: ", ")
             lines.append("\(label("session"))\(activity)  \(names)")
         }
         if !status.invites.isEmpty {

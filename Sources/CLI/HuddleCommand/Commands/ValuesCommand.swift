@@ -114,7 +114,7 @@ enum ValuesCommand {
         return grid.text
     }
 
-    /// Prints each change as it comes, until a signal or the node's end.
+    /// Prints each change as it comes, until a signal, or the end of the session, room or node.
     private static func watch(
         _ invocation: Invocation,
         session: String?,
@@ -125,6 +125,7 @@ enum ValuesCommand {
         while true {
             if let signal = Signals.take() { return Signals.exitCode(signal) }
             guard let event = try client.nextEvent(within: .milliseconds(100)) else { continue }
+            if let error = event.header.error { throw error }
             try invocation.show(event) { (change: ValueInfo) in
                 let key: String = Style.bold(change.key.printable)
                 guard let value = change.value else { return "\(key) \(Style.dim("deleted"))" }

@@ -24,7 +24,7 @@ struct Metrics {
         let members: [Status.Member] = status.room?.members ?? []
         gauge("uptime_seconds", "Time since the node started.", Int(status.node.uptime))
         gauge("members", "Members of the room, including absent ones.", members.count)
-        gauge("members_present", "Members in the current view.", members.count(where: \.isPresent))
+        gauge("members_present", "Members that are present.", members.count(where: \.isPresent))
         gauge("leader", "1 if this node leads.", members.count { $0.isLocal && $0.isLeader })
         gauge(
             "suspended",

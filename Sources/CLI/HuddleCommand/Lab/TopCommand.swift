@@ -32,6 +32,7 @@ enum TopCommand {
         let name: String = Style.bold(status.node.name.printable)
         guard let room = status.room, let members = room.members else {
             return "\(name) is not in a room"
+                + (status.room?.reason.map { ": \($0.printable)" } ?? "")
         }
         let leader: String = members.first(where: \.isLeader)?.name.printable ?? "none"
         return "\(name) in \(room.name.shown): \(members.count(where: \.isPresent)) of "
@@ -85,7 +86,8 @@ struct NodeSnapshot {
         do {
             peers = try client.ask(.peers).decode(PeerList.self).peers
         } catch {
-            guard status.room?.members == nil else { throw error }
+            // The node may have left its room between the two requests.
+            guard error.code == "noRoom" else { throw error }
             peers = []
         }
     }

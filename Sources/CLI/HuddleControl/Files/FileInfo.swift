@@ -29,6 +29,8 @@ package struct FileInfo: Codable, Sendable {
         package let bytesDone: UInt64
         /// Whether it is in the room, or was a moment ago.
         package let isReachable: Bool
+        /// The name with the start of the fingerprint, if another member has the same name.
+        package var label: String?
     }
 
     package let id: String
@@ -43,6 +45,8 @@ package struct FileInfo: Codable, Sendable {
     /// The file once it is complete, and before that its folder.
     package let path: String?
     package let failure: String?
+    /// `from` with the start of the fingerprint, if another member has the same name.
+    package var label: String?
     /// `path` with percent-encoding, if it is not UTF-8.
     package var encodedPath: String?
     /// The others' progress, on the sender.

@@ -2,6 +2,7 @@ import Foundation
 import Huddle
 import MeshContent
 import MeshCrypto
+import MeshEngine
 import MeshNet
 import MeshStore
 import MeshWire
@@ -16,6 +17,7 @@ actor FileService {
 
     private let node: Node
     private nonisolated let loop: EventLoop
+    private let names: NameService
     private let policy: AcceptPolicy
     private let log: @Sendable (String) -> Void
     private var records: TransferRecords
@@ -34,8 +36,14 @@ actor FileService {
         unsafe loop.asUnownedSerialExecutor()
     }
 
-    init(node: Node, policy: AcceptPolicy, log: @escaping @Sendable (String) -> Void) {
+    init(
+        node: Node,
+        names: NameService,
+        policy: AcceptPolicy,
+        log: @escaping @Sendable (String) -> Void
+    ) {
         (self.node, loop, self.policy, self.log) = (node, node.loop, policy, log)
+        self.names = names
         records = TransferRecords(folder: node.configuration.places.state)
     }
 
@@ -94,7 +102,9 @@ actor FileService {
         let path: FilePath? = record?.path.map(FilePath.init(percentEncoded:))
         switch (record?.state, path) {
         case (nil, _) where file.sender != node.id:
-            let sender: String = await node.name(of: file.sender)
+            let directory: MemberDirectory = await names.directory()
+            let sender: String =
+                directory.label(of: file.sender, in: .recipients) ?? directory.name(of: file.sender)
             let advice: String =
                 policy.mode == .ask ? "; run 'huddle files accept \(file.label)'" : ""
             log("\(sender) sent \(file.name) (\(file.size) bytes)\(advice)")
@@ -191,7 +201,8 @@ actor FileService {
 
     func list() async -> FileList {
         var files: [FileInfo] = []
-        for file in attachments { files.append(await describe(file)) }
+        let directory: MemberDirectory = await names.directory()
+        for file in attachments { files.append(await describe(file, directory)) }
         return FileList(files: files, hashing: hashing)
     }
 
@@ -328,13 +339,17 @@ actor FileService {
     }
 
     private func describe(_ file: Attachment) async -> FileInfo {
+        await describe(file, names.directory())
+    }
+
+    private func describe(_ file: Attachment, _ directory: MemberDirectory) async -> FileInfo {
         let (record, own) = (records[file.key], state(of: file))
         var info: FileInfo = FileInfo(
             id: file.label,
             name: file.name,
             bytes: file.size,
             files: file.fileCount,
-            from: await node.name(of: file.sender),
+            from: directory.name(of: file.sender),
             isLocal: file.sender == node.id,
             state: own.state,
             bytesDone: own.bytes,
@@ -344,8 +359,13 @@ actor FileService {
         if info.path.map({ FilePath($0).percentEncoded }) != record?.path {
             info.encodedPath = record?.path
         }
+        info.label = directory.label(of: file.sender, in: .recipients)
         guard info.isLocal else { return info }
-        let programs: [NodeID] = await node.members.filter(\.hasTemporaryKey).map(\.node)
+        let programs: [NodeID] = directory.entries.filter(\.hasTemporaryKey).map(\.key)
+        // A suspended room expires no participant, so the end of the connection has to do.
+        let connected: [NodeID]? =
+            await node.room?.view?.suspension == nil
+            ? nil : await node.status.links.map(\.process.nodeID)
         let participants: [NodeID] = await Session(id: file.session, node: node).participants
             .map(\.node).filter { !programs.contains($0) }
         for peer in Set(participants + reporters(of: file).keys + file.recipients).sorted()
@@ -353,11 +373,12 @@ actor FileService {
             let report = reporters(of: file)[peer]
             info.recipients.append(
                 FileInfo.Recipient(
-                    name: await node.name(of: peer),
+                    name: directory.name(of: peer),
                     fingerprint: peer.fingerprint,
                     state: report?.state ?? .offered,
                     bytesDone: min(report?.bytes ?? 0, file.size),
-                    isReachable: participants.contains(peer)
+                    isReachable: participants.contains(peer) && connected?.contains(peer) != false,
+                    label: directory.label(of: peer, in: .recipients)
                 )
             )
         }
