@@ -68,7 +68,7 @@ extension ControlServer {
     }
 
     func listFaults() async -> FaultList {
-        await FaultList(node.withFaults(\.entries), members: node.members, now: loop.now)
+        await FaultList(node.withFaults(\.entries), members: allMembers(), now: loop.now)
     }
 
     /// Measures the link to a peer, and sends a `sample` event to `connection` for each probe.
@@ -108,31 +108,5 @@ extension ControlServer {
             }
         }
         return peers
-    }
-
-    /// Returns the peer with this name, fingerprint or start of a fingerprint.
-    func member(_ text: String, includingPrograms: Bool = true) async throws -> NodeID {
-        if let node = NodeID(fingerprint: text) { return node }
-        let wanted = text.uppercased()
-        var named = await node.members.filter {
-            ($0.name == text || wanted.count >= 4 && $0.node.fingerprint.hasPrefix(wanted))
-                && (includingPrograms || !$0.hasTemporaryKey)
-        }
-        // A node's programs often share its name.
-        let keys: [NodeID?] = named.filter { !$0.isLocal }.map(\.node)
-        named.removeAll { keys.contains($0.owner) }
-        if named.count == 1, !named[0].isLocal { return named[0].node }
-        let problem: String =
-            switch named.count {
-            case 0: "is not the name or fingerprint of a member"
-            case 1: "is this node; specify a peer"
-            default: "matches more than one member"
-            }
-        throw ControlFailure(
-            "noPeer",
-            "'\(text)' \(problem)",
-            hint: "run 'huddle peers' to list the peers",
-            exit: 2
-        )
     }
 }
