@@ -1,3 +1,5 @@
+import MeshWire
+
 /// Reads link conditions in Huddle's syntax or in that of tc-netem.
 package struct ConditionsParser {
     package private(set) var conditions: LinkConditions = LinkConditions()
@@ -199,7 +201,8 @@ package struct ConditionsParser {
 
     private static func hint(_ key: String) -> String {
         let known: [String] = LinkConditions.vocabulary.map(\.key)
-        return LinkConditions.keyword(near: key).map { "unknown keyword; did you mean \($0)?" }
+        return suggestion(for: String(key.prefix(64)), among: known)
+            .map { "unknown keyword; did you mean \($0)?" }
             ?? "unknown keyword; valid keywords are \(known.joined(separator: " "))"
     }
 }

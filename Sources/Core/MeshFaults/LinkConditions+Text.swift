@@ -27,28 +27,6 @@ extension LinkConditions {
         ("limit", "25"), ("delay", "20ms"), ("rtt", "40ms"), ("jitter", "5ms"), ("dist", "normal"),
         ("keep_order", ""), ("reorder", "10%"), ("by", "5ms"),
     ]
-
-    /// Returns the keyword that `word` may be a misspelling of.
-    static func keyword(near word: String) -> String? {
-        let nearest = vocabulary.map(\.key).min { distance($0, word) < distance($1, word) }
-        return nearest.flatMap { distance($0, word) <= 2 ? $0 : nil }
-    }
-
-    /// The number of letters to change, add or drop (Levenshtein).
-    private static func distance(_ left: String, _ right: String) -> Int {
-        let right = Array(right.utf8)
-        var row = Array(0...right.count)
-        for (i, letter) in left.utf8.enumerated() {
-            var diagonal = row[0]
-            row[0] = i + 1
-            for j in right.indices {
-                let change = diagonal + (letter == right[j] ? 0 : 1)
-                diagonal = row[j + 1]
-                row[j + 1] = min(change, row[j] + 1, row[j + 1] + 1)
-            }
-        }
-        return row[right.count]
-    }
 }
 
 extension LinkConditions: CustomStringConvertible {
