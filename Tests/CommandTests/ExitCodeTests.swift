@@ -33,7 +33,7 @@ struct ExitCodeTests {
         Row(words: ["fault", "set"], code: 2, says: "loss 5% delay 20ms"),
         Row(words: ["fault", "clear", "now"], code: 2, says: "does not take conditions"),
         Row(words: ["up", "--port", "70000"], code: 2, says: "from 0 to 65535"),
-        Row(words: ["up", "--fault", "loss 5"], code: 2, says: "is not a percentage"),
+        Row(words: ["up", "--fault", "loss 0.5"], code: 2, says: "write 50% or 0.5%"),
         Row(words: ["up", "--room", ""], code: 2, says: "1 to 64 bytes"),
         Row(words: ["up", "--room", "a", "--no-room"], code: 2, says: "mutually exclusive"),
         Row(words: ["up", "--name"], code: 2, says: "needs a value"),

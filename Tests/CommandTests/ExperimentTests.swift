@@ -209,7 +209,7 @@ struct ExperimentTests {
             ),
             (
                 #"links: [{ loss: 0.02 }]"#,
-                "3:17: loss: `0.02` is not a percentage such as 2%; add the unit"
+                "3:17: loss: `0.02` is ambiguous without a unit; write 2% or 0.02%"
             ),
             (
                 #"links: [{ delay: "1ms", rtt: "2ms" }]"#,

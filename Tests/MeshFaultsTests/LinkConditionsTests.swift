@@ -74,6 +74,7 @@ import Testing
             ("rate 10mbit limit 50", "rate 10000000bit/s queue 50pkt"),
             ("rate 1 Mb/s", "rate 1000000bit/s"), ("rate 1MB/s", "rate 8000000bit/s"),
             ("loss random 5%", "loss 5%"), ("loss 0 delay 0", ""),
+            ("mtu 1280 loss 5 duplicate 1.5", "mtu 1280B loss 5% duplicate 1.5%"),
             ("loss gemodel 1% 10% 70% 0.1%", "ge 1%/10%/70%/0.1%"),
             ("loss gemodel 10%", "ge 10%/90%/100%/0%"),
             ("\u{feff}Loss: 5 %;\r\nDELAY\u{a0}20 MS ± 5 ms", "loss 5% delay 20ms jitter 5ms"),
@@ -115,7 +116,7 @@ import Testing
     @Test(
         "a bad text is refused with a hint",
         arguments: [
-            ("loss 0.02", "2%"), ("loss 101%", "over 100%"), ("delay 20", "40ms"),
+            ("loss 0.02", "2% or 0.02%"), ("loss 101%", "over 100%"), ("delay 20", "20ms or 20us"),
             ("delay -1ms", "40ms"), ("delay 25h", "24h"), ("los 5%", "did you mean loss?"),
             ("loss_corr 25%", "loss_burst"), ("loss", "loss 5%"), ("rate 0bit/s", "down"),
             ("loss 5% loss 6%", "twice"), ("loss 60% loss_burst 1", "burst / (1 + burst)"),
@@ -123,7 +124,8 @@ import Testing
             ("delay nanms", "40ms"), ("delay 1e9s", "40ms"), ("dist gamma", "pareto"),
             ("ge 1%", "p/r/h/k"), ("ge 0%/0%", "p/r/h/k"), ("banana", "valid keywords are"),
             ("loss 0,5%", "decimal point"), ("rate 10mbps", "bytes to tc"),
-            ("loss 5", "add the unit"),
+            ("loss 1", "100% or 1%"), ("loss 101", "over 100%"), ("rate 10", "10Mbit/s or"),
+            ("queue 25", "25pkt or 25B or 25ms"), ("mtu 1.5", "1.5kB"), ("dealy 1ms", "delay?"),
             ("loss 5% 25%", "correlation"), ("delay 9ms 1ms 25%", "correlation"),
             ("delay 9ms 1ms jitter 2ms", "twice"), ("reorder 25% gap 5", "not supported"),
         ]

@@ -67,7 +67,7 @@ import Testing
             "huddle sim script 2\nnode n0 offset 1s drift 0ppm",
             "node n2 offset 1s drift 0ppm", "node n0 offset x drift 0ppm", "at 3s", "at 3s fly",
             "at 3s crash n7", "at 3s crash", "at 3s n0 work", "at 3s n9 work 1", "at 3s pause n0",
-            "at 3s partition n0,x", "at 3s link n0->n0 loss 1%", "at 3s conditions loss 5",
+            "at 3s partition n0,x", "at 3s link n0->n0 loss 1%", "at 3s conditions loss 0.5",
             "at 3s heal\nat 2s heal", "seed x", "layer x", "faults 5s to 3s", "returns maybe",
         ]
     )

@@ -41,6 +41,7 @@ package enum FaultUnits {
 
     /// A time with its unit, `40ms` or `1.5s`; at most 24 h.
     package static func time(_ text: String, _ key: String) throws(FaultSyntaxError) -> Duration {
+        try requireUnit(text, key, choices: ["ms", "us", "s"])
         let nanoseconds = try number(text, key, times, "a time such as 40ms")
         guard nanoseconds <= 86_400e9 else {
             throw FaultSyntaxError(key: key, reason: "`\(text)` is over 24h")
@@ -48,12 +49,18 @@ package enum FaultUnits {
         return .nanoseconds(whole(nanoseconds))
     }
 
-    /// A share with its percent sign, `0.5%`.
+    /// A share in percent, `0.5%`; a number above 1 cannot be a fraction, so it needs no sign.
     package static func probability(
         _ text: String,
         _ key: String
     ) throws(FaultSyntaxError) -> Double {
-        let value = try number(text, key, ["%": 1], "a percentage such as 2%")
+        if let bare = bareNumber(text), bare > 0, bare <= 1 {
+            throw FaultSyntaxError(
+                key: key,
+                reason: "`\(text)` is ambiguous without a unit; write \(percent(bare)) or \(text)%"
+            )
+        }
+        let value = try number(text, key, ["%": 1, "": 1], "a percentage such as 2%")
         guard value <= 100 else {
             throw FaultSyntaxError(key: key, reason: "`\(text)` is over 100%")
         }
@@ -69,6 +76,7 @@ package enum FaultUnits {
                 reason: "`\(unit)` means bytes to tc and bits to other tools; write Mbit/s or MB/s"
             )
         }
+        try requireUnit(text, key, choices: ["Mbit/s", "kbit/s", "bit/s"])
         let value = try number(text, key, rates, "a rate such as 10Mbit/s")
         guard value >= 1, value <= 1e12 else {
             throw FaultSyntaxError(
@@ -79,9 +87,11 @@ package enum FaultUnits {
         return whole(value)
     }
 
-    /// A size in bytes, at most 64 MiB.
+    /// A size in bytes, at most 64 MiB; a whole number needs no unit.
     package static func size(_ text: String, _ key: String) throws(FaultSyntaxError) -> Int {
-        let value = try number(text, key, sizes, "a size such as 1280B")
+        if text.contains(".") { try requireUnit(text, key, choices: ["kB", "MB"]) }
+        let spelled: String = bareNumber(text) == nil ? text : text + "B"
+        let value = try number(spelled, key, sizes, "a size such as 1280B")
         guard value <= 67_108_864 else {
             throw FaultSyntaxError(key: key, reason: "`\(text)` is over 64MiB")
         }
@@ -90,6 +100,7 @@ package enum FaultUnits {
 
     /// A queue limit: a size, a number of datagrams (`25pkt`) or a time.
     static func queue(_ text: String, _ key: String) throws(FaultSyntaxError) -> QueueLimit {
+        try requireUnit(text, key, choices: ["pkt", "B", "ms"])
         if text.lowercased().hasSuffix("pkt") {
             let count = try number(text, key, ["pkt": 1], "a number of datagrams such as 25pkt")
             guard count >= 1, count <= 100_000 else {
@@ -140,6 +151,25 @@ package enum FaultUnits {
     /// need the C mathematics library, which this layer does not link.
     private static func whole(_ value: Double) -> Int64 { Int64(value + 0.5) }
 
+    /// Returns the value of a text that has only digits and a decimal point.
+    private static func bareNumber(_ text: String) -> Double? {
+        text.allSatisfy { $0.isASCII && ($0.isNumber || $0 == ".") } ? Double(text) : nil
+    }
+
+    /// Throws for a bare number other than zero, and offers it with each of `choices`.
+    private static func requireUnit(
+        _ text: String,
+        _ key: String,
+        choices: [String]
+    ) throws(FaultSyntaxError) {
+        guard let bare = bareNumber(text), bare != 0 else { return }
+        let spellings: String = choices.map { text + $0 }.joined(separator: " or ")
+        throw FaultSyntaxError(
+            key: key,
+            reason: "`\(text)` is ambiguous without a unit; write \(spellings)"
+        )
+    }
+
     private static func number(
         _ text: String,
         _ key: String,
@@ -150,10 +180,7 @@ package enum FaultUnits {
         let unit = String(text.dropFirst(digits.count))
         if unit.isEmpty, Double(digits) == 0 { return 0 }
         guard let value = Double(digits), let size = units[unit] ?? units[unit.lowercased()] else {
-            throw FaultSyntaxError(
-                key: key,
-                reason: "`\(text)` is not \(wanted)" + (unit.isEmpty ? "; add the unit" : "")
-            )
+            throw FaultSyntaxError(key: key, reason: "`\(text)` is not \(wanted)")
         }
         return value * size
     }

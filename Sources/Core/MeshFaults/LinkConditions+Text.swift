@@ -12,9 +12,9 @@ public struct FaultSyntaxError: Error, Hashable, Sendable, CustomStringConvertib
 extension LinkConditions {
     /// Reads conditions such as `loss 5% delay 20ms`, in Huddle's syntax or that of tc-netem.
     ///
-    /// Case and spacing are free, and `loss=5%` is the same as `loss 5%`. Every quantity but zero needs a
-    /// unit, because a bare number means different things in different tools. If two settings contradict
-    /// each other, the later one applies.
+    /// Case and spacing are free, and `loss=5%` is the same as `loss 5%`. A number needs its unit unless
+    /// only one makes sense: a size is in bytes, and a probability above 1 is in percent. If two settings
+    /// contradict each other, the later one applies.
     public init(parsing text: some StringProtocol) throws(FaultSyntaxError) {
         self = try ConditionsParser(text).conditions
     }

@@ -64,7 +64,7 @@ enum PingCommand {
 
     private static func size(_ invocation: Invocation) throws(Failure) -> Int? {
         guard let text = invocation.value("--size") else { return nil }
-        guard let size = Int(text) ?? (try? FaultUnits.size(text, "")),
+        guard let size = try? FaultUnits.size(text, ""),
             ProbePlan.sizes.contains(size)
         else {
             throw .usage(

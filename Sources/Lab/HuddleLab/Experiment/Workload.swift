@@ -78,8 +78,8 @@ struct Workload: Codable, Sendable {
     private mutating func readAmounts(_ fields: Fields) throws(FileError) {
         if let value = fields["rate"] {
             let text: String = try value.text().lowercased().filter { !$0.isWhitespace }
-            guard text.hasSuffix("/s") || text.hasSuffix("hz"),
-                let number = Double(text.dropLast(2)),
+            let hasUnit: Bool = text.hasSuffix("/s") || text.hasSuffix("hz")
+            guard let number = Double(text.dropLast(hasUnit ? 2 : 0)),
                 (0.001...10_000).contains(number)
             else { throw value.error("expected a rate from 0.001/s to 10000/s, such as \"50/s\"") }
             rate = number
