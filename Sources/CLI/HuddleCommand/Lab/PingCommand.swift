@@ -9,6 +9,8 @@ enum PingCommand {
     private struct Summary: Encodable {
         let sent: Int
         let received: Int
+        /// The probes that either node dropped before they reached the link; they are not loss.
+        let dropped: Int
         let lossPercent: Double
         @Nullable var jitterMilliseconds: Double?
         let rttMilliseconds: Percentiles?
@@ -17,7 +19,8 @@ enum PingCommand {
             let times: [Double] = samples.sorted { $0.sequence < $1.sequence }
                 .compactMap(\.rttMilliseconds)
             (sent, received) = (samples.count, times.count)
-            lossPercent = 100 * Double(sent - received) / Double(max(sent, 1))
+            dropped = samples.compactMap(\.droppedSoFar).max() ?? 0
+            lossPercent = 100 * Double(sent - dropped - received) / Double(max(sent - dropped, 1))
             rttMilliseconds = Percentiles(times)
             let change: Double = zip(times, times.dropFirst()).reduce(0) { $0 + abs($1.1 - $1.0) }
             jitterMilliseconds = times.count > 1 ? change / Double(times.count - 1) : nil
@@ -27,6 +30,12 @@ enum PingCommand {
             var lines: [String] = [
                 "", "\(sent) sent, \(received) received, \(decimals(lossPercent, 1)) % lost",
             ]
+            if dropped > 0 {
+                lines.append(
+                    "\(dropped) dropped by a sender's congestion control and not counted as lost; "
+                        + "try a longer --interval"
+                )
+            }
             if let rttMilliseconds { lines.append("round trip \(rttMilliseconds.text)") }
             if let jitterMilliseconds {
                 lines.append("jitter \(decimals(jitterMilliseconds, 2)) ms")

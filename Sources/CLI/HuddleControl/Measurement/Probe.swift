@@ -10,6 +10,8 @@ struct Probe {
         /// The same, which also asks the responder to send bulk data for a while.
         case requestLoad
         case reply
+        /// A request whose reply carries a ``Probe/Status``; older nodes ignore it.
+        case requestStatus
     }
 
     /// One node's totals for the link to its peer.
@@ -18,6 +20,21 @@ struct Probe {
         var nanoseconds: Int64 = 0
         var receivedBytes: UInt64 = 0
         var retransmittedBytes: UInt64 = 0
+    }
+
+    /// What a node reports about its side of the link, in the place of the counters.
+    struct Status {
+        /// The directions, as that node sees them, in which it measures goodput with the requester.
+        let loads: Set<ProbePlan.Load>
+        let fast: FastTotals
+
+        var counters: Counters {
+            Counters(
+                nanoseconds: (loads.contains(.send) ? 1 : 0) | (loads.contains(.receive) ? 2 : 0),
+                receivedBytes: fast.offered,
+                retransmittedBytes: fast.dropped
+            )
+        }
     }
 
     static let channel: String = "huddle.probe"
@@ -52,5 +69,17 @@ struct Probe {
         writer.write(counters.receivedBytes)
         writer.write(counters.retransmittedBytes)
         return writer.bytes + [UInt8](repeating: 0, count: max(0, size - writer.bytes.count))
+    }
+}
+
+extension Probe.Status {
+    init(_ counters: Probe.Counters) {
+        var loads: Set<ProbePlan.Load> = []
+        if counters.nanoseconds & 1 != 0 { loads.insert(.send) }
+        if counters.nanoseconds & 2 != 0 { loads.insert(.receive) }
+        self.init(
+            loads: loads,
+            fast: FastTotals(offered: counters.receivedBytes, dropped: counters.retransmittedBytes)
+        )
     }
 }

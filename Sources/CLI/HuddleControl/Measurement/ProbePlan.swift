@@ -22,6 +22,15 @@ package struct ProbePlan: Codable, Sendable {
     /// How long a probe may take before it counts as lost.
     package var timeout: Duration { .seconds(lane == .fast ? 3 : 30) }
 
+    var linkIsBusy: ControlFailure {
+        ControlFailure(
+            "busy",
+            "another 'huddle perf' is filling the link \(load == .send ? "to" : "from") '\(peer)'",
+            hint: "wait until it ends; it may run on either node",
+            exit: 1
+        )
+    }
+
     package func validate() throws(ControlFailure) {
         guard (1...3_600_000).contains(intervalMilliseconds) else {
             throw .request("the interval must be from 1ms to 1h")
@@ -48,4 +57,6 @@ package struct ProbeSample: Codable, Sendable {
     /// Counted from that time; `null` if the probe was lost.
     @Nullable package var rttMilliseconds: Double?
     package var progress: Progress?
+    /// For a fast probe without a reply: how many such probes so far a sender dropped, at either end.
+    package var droppedSoFar: Int?
 }

@@ -15,6 +15,8 @@ actor ProbeService {
     private var awaited: [UInt64: (from: NodeID, handler: (Probe.Counters) -> Void)] = [:]
     private var receivedBytes: [NodeID: UInt64] = [:]
     private var loads: [NodeID: (expiry: Instant, task: Task<Void, Never>)] = [:]
+    /// The directions in which this node is measuring goodput.
+    private var measuredLoads: [NodeID: Set<ProbePlan.Load>] = [:]
 
     nonisolated var unownedExecutor: UnownedSerialExecutor {
         unsafe loop.asUnownedSerialExecutor()
@@ -53,7 +55,37 @@ actor ProbeService {
         )
     }
 
-    /// Sends a probe; one that cannot be sent counts as lost.
+    /// This node's side of the link to `peer`.
+    func status(of peer: NodeID) -> Probe.Status {
+        Probe.Status(
+            loads: measuredLoads[peer] ?? [],
+            fast: node.assumeIsolated { $0.fastTotals[peer] } ?? FastTotals()
+        )
+    }
+
+    func isMeasuring(_ load: ProbePlan.Load, with peer: NodeID) -> Bool {
+        measuredLoads[peer]?.contains(load) == true
+    }
+
+    /// Measures the link to `peer`, and passes each sample to `report` on the node's thread.
+    func measure(
+        _ plan: ProbePlan,
+        peer: Participant,
+        in session: Session,
+        report: @escaping @Sendable (ProbeSample) -> Void
+    ) async throws(ControlFailure) {
+        // The receiver counts bytes per sender, so two runs in one direction would each report both.
+        if let load = plan.load, !measuredLoads[peer.node, default: []].insert(load).inserted {
+            throw plan.linkIsBusy
+        }
+        defer {
+            if let load = plan.load { measuredLoads[peer.node]?.remove(load) }
+            if measuredLoads[peer.node]?.isEmpty == true { measuredLoads[peer.node] = nil }
+        }
+        try await ProbeRun(plan, peer: peer, session: session, report: report).run(on: self)
+    }
+
+    /// Sends a probe; one for a peer that is unreachable counts as lost.
     func send(
         _ bytes: [UInt8],
         mode: DeliveryMode,
@@ -96,7 +128,11 @@ actor ProbeService {
             }
             if probe.kind == .requestLoad { renewLoad(for: message.sender, in: session) }
             if probe.kind == .requestCounters { loads.removeValue(forKey: peer)?.task.cancel() }
-            if probe.kind != .request { probe.counters = counters(of: peer) }
+            if probe.kind == .requestStatus {
+                probe.counters = status(of: peer).counters
+            } else if probe.kind != .request {
+                probe.counters = counters(of: peer)
+            }
             probe.kind = .reply
             let size: Int = min(message.payload.count, ProbePlan.sizes.upperBound)
             await send(probe.encoded(size: size), mode: mode, to: message.from, in: session)
