@@ -10,6 +10,8 @@ enum DiffCommand {
         let metric: String
         let before: Double?
         let after: Double?
+        /// Whether both results have this run.
+        let isPaired: Bool
 
         /// The relative change; infinite if one side has no value or the first is zero.
         var ratio: Double {
@@ -21,6 +23,9 @@ enum DiffCommand {
     private struct Comparison: Encodable {
         var warnings: [String] = []
         var changes: [Change] = []
+        /// The labels of the runs that have no counterpart.
+        var onlyInFirst: [String] = []
+        var onlyInSecond: [String] = []
     }
 
     static func run(_ invocation: Invocation) throws(Failure) -> Int32 {
@@ -57,32 +62,68 @@ enum DiffCommand {
         comparison.warnings = facts.filter { $0.1 != $0.2 }.map {
             "the \($0.0) differs: \($0.1) and \($0.2)"
         }
-        for (index, old) in first.runs.enumerated() {
-            // Runs are paired by their parameters, or else by position.
-            let sameIndex: RunResult? =
-                first.runs.count == second.runs.count ? second.runs[index] : nil
-            let new: RunResult? = second.runs.first { $0.parameters == old.parameters } ?? sameIndex
-            if let new, new.label != old.label {
-                comparison.warnings.append("'\(old.label)' is compared with '\(new.label)'")
-            } else if let new, new.links.map(\.conditions) != old.links.map(\.conditions) {
-                comparison.warnings.append(
-                    "the links differ\(old.label.isEmpty ? "" : " in '\(old.label)'")"
-                )
+        for (old, new) in pairs(first.runs, second.runs) {
+            let label: String = old?.label ?? new?.label ?? ""
+            if let old, let new {
+                if !haveSameParameters(old, new) {
+                    comparison.warnings.append("'\(label)' is compared with '\(new.label)'")
+                } else if new.links.map(\.conditions) != old.links.map(\.conditions) {
+                    comparison.warnings.append(
+                        "the links differ\(label.isEmpty ? "" : " in '\(label)'")"
+                    )
+                }
+            } else if new == nil {
+                comparison.onlyInFirst.append(label)
+            } else {
+                comparison.onlyInSecond.append(label)
             }
-            let other: [String: Double] = new?.metrics ?? [:]
-            for key in Set(old.metrics.keys).union(other.keys).sorted()
-            where old.metrics[key] != other[key] {
+            let (before, after): ([String: Double], [String: Double]) = (
+                old?.metrics ?? [:], new?.metrics ?? [:]
+            )
+            for key in Set(before.keys).union(after.keys).sorted() where before[key] != after[key] {
+                // Older results lack this count, which is no change while it is zero.
+                if key == "fast.dropped", before[key] ?? 0 == after[key] ?? 0 { continue }
                 comparison.changes.append(
-                    Change(run: old.label, metric: key, before: old.metrics[key], after: other[key])
+                    Change(
+                        run: label,
+                        metric: key,
+                        before: before[key],
+                        after: after[key],
+                        isPaired: old != nil && new != nil
+                    )
                 )
             }
         }
         return comparison
     }
 
+    /// Pairs runs by their parameters; if none match and both sides have equally many, by position.
+    private static func pairs(
+        _ first: [RunResult],
+        _ second: [RunResult]
+    ) -> [(RunResult?, RunResult?)] {
+        var unpaired: [RunResult] = second
+        let matched: [(RunResult?, RunResult?)] = first.map { old in
+            (
+                old,
+                unpaired.firstIndex { haveSameParameters(old, $0) }.map { unpaired.remove(at: $0) }
+            )
+        }
+        if first.count == second.count, unpaired.count == second.count {
+            return zip(first, second).map { ($0, $1) }
+        }
+        return matched + unpaired.map { (nil, $0) }
+    }
+
+    private static func haveSameParameters(_ one: RunResult, _ other: RunResult) -> Bool {
+        one.parameters.count == other.parameters.count
+            && one.parameters.allSatisfy(other.parameters.contains)
+    }
+
     private static func text(_ comparison: Comparison) -> String {
         var grid: Grid = Grid(["metric", "first", "second", "change", ""])
-        for change in comparison.changes {
+        let changes: [Change] = comparison.changes.filter(\.isPaired)
+        for change in changes {
             grid.add([
                 change.metric.printable, Metric.text(change.before, of: change.metric),
                 Metric.text(change.after, of: change.metric),
@@ -91,7 +132,18 @@ enum DiffCommand {
                 change.run.printable,
             ])
         }
-        let table: String = comparison.changes.isEmpty ? "all metrics are equal" : grid.text
-        return (comparison.warnings.map(\.printable) + [table]).joined(separator: "\n")
+        let unpaired: [String] = [
+            ("first", comparison.onlyInFirst), ("second", comparison.onlyInSecond),
+        ]
+        .flatMap { side, labels in
+            labels.map { "only in the \(side): \($0.isEmpty ? "the run without parameters" : $0)" }
+        }
+        let equal: String =
+            unpaired.isEmpty ? "all metrics are equal" : "no metric differs in a run that both have"
+        return
+            ((comparison.warnings + unpaired).map(\.printable) + [
+                changes.isEmpty ? equal : grid.text
+            ])
+            .joined(separator: "\n")
     }
 }
