@@ -109,7 +109,7 @@ enum ExperimentCommand {
         for check in run.expectations {
             checks.add([
                 check.passed ? Style.green("passed") : Style.red("FAILED"),
-                check.expectation.printable, check.observed,
+                check.expectation.printable, check.observed, Style.dim(check.support),
             ])
         }
         var figures: Grid = Grid()
@@ -119,16 +119,24 @@ enum ExperimentCommand {
             let percentiles: [String] = ["p50", "p95", "p99", "max"].map {
                 "\($0) \(Metric.text(run.metrics["\(name).\($0)"], of: key))"
             }
+            let unfinished: [String] =
+                run.metrics["\(name).unfinished"].map { ["or more: \(significant($0)) unfinished"] }
+                ?? []
             figures.add(
                 [name] + (name == key ? [Metric.text(run.metrics[key], of: key)] : percentiles)
+                    + unfinished
             )
+        }
+        if let dropped = run.metrics["fast.dropped"], dropped > 0 {
+            figures.add(["fast.dropped", significant(dropped)])
         }
         let links: [String] = run.links.map {
             "\($0.links), \($0.conditions): realized loss \(decimals($0.realizedLossPercent, 2)) %, "
                 + "delay \(decimals($0.realizedDelayMilliseconds, 1)) ms"
         }
         let heading: String = run.label.isEmpty ? "" : Style.bold(run.label.printable)
-        return ([heading, checks.text, figures.text] + (links + run.problems).map(\.printable))
+        let verdicts: String = run.expectations.isEmpty ? "no expectations to check" : checks.text
+        return ([heading, verdicts, figures.text] + (links + run.problems).map(\.printable))
             .filter { !$0.isEmpty }
             .joined(separator: "\n")
     }

@@ -8,7 +8,8 @@ import MeshWire
 enum SweepCommand {
     private static let columns: KeyValuePairs<String, String> = [
         "reliable p50": "reliable.rtt.p50", "p99": "reliable.rtt.p99", "fast p50": "fast.rtt.p50",
-        "p99": "fast.rtt.p99", "fast lost": "fast.loss", "goodput": "bulk.goodput",
+        "p99": "fast.rtt.p99", "fast lost": "fast.loss", "dropped": "fast.dropped",
+        "goodput": "bulk.goodput",
     ]
 
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
@@ -54,16 +55,25 @@ enum SweepCommand {
     }
 
     private static func table(_ summary: ExperimentSummary) -> String {
-        var grid: Grid = Grid(summary.runs[0].parameters.map(\.key) + columns.map(\.key))
+        var grid: Grid = Grid(
+            summary.runs[0].parameters.map(\.key) + columns.map(\.key) + ["observations"]
+        )
         for run in summary.runs {
             let failures: [String] =
                 run.problems
-                + run.expectations.filter { !$0.passed }.map { "failed: \($0.expectation)" }
+                + run.expectations.filter { !$0.passed }.map {
+                    "failed: \($0.expectation): \($0.observed)"
+                }
+            let observations: Int = run.expectations.compactMap(\.observations).min() ?? 0
             grid.add(
                 run.parameters.map(\.value.printable)
-                    + columns.map { Metric.text(run.metrics[$1], of: $1) } + failures
+                    + columns.map { Metric.text(run.metrics[$1], of: $1) } + ["\(observations)"]
+                    + failures.map(\.printable)
             )
         }
-        return grid.text + "\n" + Style.dim("times are round trips; loss applies to each direction")
+        return grid.text + "\n"
+            + Style.dim(
+                "times are round trips; loss applies to each direction; a sender's drops are not loss"
+            )
     }
 }

@@ -70,6 +70,15 @@ package struct Experiment: Sendable {
         try readCells(links: fields["links"], matrix: fields["matrix"])
         for item in try fields["workload"]?.list(limit: 32) ?? [] { try readWorkload(item) }
         for item in try fields["expect"]?.list(limit: 100) ?? [] { try readExpectation(item) }
+        warnings += timeline.omissions
+        if timeline.faults.contains(where: {
+            [.kill, .leave].contains($0.kind) && $0.end ?? 0 > duration
+        }) {
+            warn(
+                "a restart is due after the end of the run, so its node stays down",
+                at: fields["timeline"]
+            )
+        }
     }
 
     private mutating func readCells(links list: JSON5?, matrix: JSON5?) throws(FileError) {
@@ -186,6 +195,12 @@ package struct Experiment: Sendable {
             warmup: warmup
         )
         expectations.append(expectation)
+        if !expectation.window.isCovered(until: duration, duration: duration) {
+            warn(
+                "'\(expectation.text)' cannot pass, because its window is not within the run",
+                at: item
+            )
+        }
         let family: String = String(expectation.metric.name.prefix { $0 != "." })
         if family == "rtt", !workloads.contains(where: { $0.kind == .echo }) {
             var echo: Workload = Workload(.echo, nodeCount: nodeCount, duration: duration)

@@ -90,10 +90,14 @@ extension JSON5 {
         try quantity(part, FaultUnits.time).milliseconds / 1000
     }
 
+    func hint(for word: String, among known: [String]) -> String? {
+        suggestion(for: String(word.prefix(100)), among: known).map { "did you mean '\($0)'?" }
+    }
+
     func unknown(_ subject: String, _ name: String, among known: [String]) -> FileError {
         let hint: String =
-            suggestion(for: name, among: known).map { "did you mean '\($0)'?" }
+            self.hint(for: name, among: known)
             ?? (known.isEmpty ? "none is defined" : "use one of: \(known.joined(separator: ", "))")
-        return error("unknown \(subject) '\(name)'; \(hint)")
+        return error("unknown \(subject) '\(name.prefix(100))'; \(hint)")
     }
 }

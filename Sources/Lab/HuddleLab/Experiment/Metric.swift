@@ -19,6 +19,16 @@ package struct Metric: Sendable {
         case count = ""
     }
 
+    /// The observations that a value rests on.
+    enum Basis {
+        /// The metric's own samples.
+        case own
+        /// The samples of these metrics, which make a count of zero a measurement.
+        case samples([String])
+        /// The views of the running nodes.
+        case views
+    }
+
     static let all: [Metric] =
         [
             "rtt", "reliable.rtt", "fast.rtt", "reliable.latency", "fast.age", "state.latency",
@@ -26,7 +36,8 @@ package struct Metric: Sendable {
         ].map { Metric(name: $0, kind: .distribution(), unit: .milliseconds) }
         + [
             "reliable.sent", "reliable.delivered", "reliable.missing", "reliable.duplicates",
-            "reliable.out_of_order", "fast.sent", "fast.delivered", "state.writes", "state.acked",
+            "reliable.out_of_order", "fast.sent", "fast.delivered", "fast.dropped",
+            "state.writes", "state.acked",
             "state.lost_writes", "state.conflicts", "state.divergent", "room.view_changes",
         ].map { Metric(name: $0, kind: .counter, unit: .count) } + [
             Metric(name: "fast.loss", kind: .distribution(.mean), unit: .percent),
@@ -41,12 +52,20 @@ package struct Metric: Sendable {
     let kind: Kind
     let unit: Unit
 
-    /// The metric that must have samples for a counter's zero to be a measurement.
-    var basis: String? {
-        if name == "room.view_changes" { return nil }
-        if name == "state.acked" { return "state.writes" }
-        let lane: Substring = name.prefix { $0 != "." }
-        return lane == "reliable" || lane == "fast" ? "\(lane).sent" : name
+    func basis(of statistic: Statistic?) -> Basis {
+        switch (name, statistic) {
+        case ("room.view_changes", _), ("failover.time", .count), ("rejoin.time", .count): .views
+        case ("reliable.missing", _): .samples(["reliable.delivered", "reliable.missing"])
+        case ("reliable.duplicates", _), ("reliable.out_of_order", _):
+            .samples(["reliable.delivered"])
+        case ("reliable.delivered", _), ("reliable.rtt", .count), ("reliable.latency", .count):
+            .samples(["reliable.sent"])
+        case ("fast.delivered", _), ("fast.dropped", _), ("fast.rtt", .count), ("fast.age", .count):
+            .samples(["fast.sent"])
+        case ("rtt", .count): .samples(["reliable.sent", "fast.sent"])
+        case ("state.acked", _): .samples(["state.writes"])
+        default: .own
+        }
     }
 
     func matches(_ sample: Sample) -> Bool {
@@ -57,6 +76,9 @@ package struct Metric: Sendable {
     package static func text(_ value: Double?, of key: String) -> String {
         guard let value else { return "-" }
         let unit: Unit = all.first { "\(key).".hasPrefix("\($0.name).") }?.unit ?? .count
+        // A result file may hold any number.
+        guard abs(value) < 1e18 else { return "\(value)" }
+        if key.hasSuffix(".unfinished") { return significant(value) }
         if unit == .bitsPerSecond { return "\(significant(value / 1e6)) Mbit/s" }
         let isCount: Bool = unit == .count || key.hasSuffix(".count")
         return significant(value) + (isCount ? "" : " \(unit.rawValue)")
@@ -86,4 +108,20 @@ struct Sample: Sendable {
     let value: Double
     var from: Int?
     var to: Int?
+    /// The most that the value may be, if it is not exact; infinite for a time that never ended.
+    var limit: Double?
+    /// The number of observations behind the value.
+    var weight: Int = 1
+    /// The start of what was measured, if that spans the time until `time`.
+    var since: Double?
+
+    var values: ClosedRange<Double> { value...max(value, limit ?? value) }
+    var isUnfinished: Bool { limit == .infinity }
+
+    /// The sample as the time so far of something that did not finish.
+    var unfinished: Sample {
+        var sample: Sample = self
+        sample.limit = .infinity
+        return sample
+    }
 }

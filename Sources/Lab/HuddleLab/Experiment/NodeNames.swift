@@ -27,16 +27,21 @@ struct NodeNames: Sendable {
             if !all.contains(name), let group = groups[name] {
                 selected.formUnion(group)
             } else {
-                selected.insert(try node(name, at: item))
+                selected.insert(try node(name, at: item, or: groups.keys.sorted()))
             }
         }
         guard !selected.isEmpty else { throw selector.error("this list selects no node") }
         return selected.sorted()
     }
 
-    func node(_ name: String, at place: JSON5) throws(FileError) -> Int {
+    /// Returns the node with this name; `alternatives` are the other words that may stand here.
+    func node(
+        _ name: String,
+        at place: JSON5,
+        or alternatives: [String] = []
+    ) throws(FileError) -> Int {
         if let index = all.firstIndex(of: name) { return index }
-        throw place.unknown("node", name, among: all)
+        throw place.unknown("node", name, among: all + alternatives)
     }
 
     private mutating func add(_ item: JSON5) throws(FileError) {

@@ -14,6 +14,11 @@ struct Fault: Sendable {
     var node: Int?
     /// The blocked directions of a partition; if there are none, it isolates `node`.
     var cuts: [NodePair] = []
+
+    /// Returns the directions that a partition blocks, given the node that it selected.
+    func blocked(isolating node: Int, nodeCount: Int) -> [NodePair] {
+        cuts.isEmpty ? NodePair.all(from: [node], to: Array(0..<nodeCount), both: true) : cuts
+    }
 }
 
 /// The faults of an experiment, in order of their start.
@@ -21,6 +26,8 @@ struct Timeline: Sendable {
     static let limit: Int = 1000
 
     private(set) var faults: [Fault] = []
+    /// The requested faults that do not fit into the run, which makes it invalid.
+    private(set) var omissions: [FileError] = []
 
     init(_ list: JSON5?, nodes: NodeNames, duration: Double) throws(FileError) {
         var entries: [(fault: Fault, place: JSON5)] = []
@@ -36,6 +43,10 @@ struct Timeline: Sendable {
         }
         for (fault, place) in entries.sorted(by: { $0.fault.start < $1.fault.start }) {
             try add(fault, at: place)
+        }
+        for (fault, place) in entries where fault.kind == .pause {
+            guard min(fault.end ?? 0, duration) <= fault.start else { continue }
+            omissions.append(place.error("a pause lasts no time within the run"))
         }
     }
 
@@ -54,6 +65,9 @@ struct Timeline: Sendable {
             throw place.error(
                 "this gives more than \(Self.limit) faults, or more than ten a second"
             )
+        }
+        if workload.start + period >= workload.end - down {
+            omissions.append(place.error("the churn stops no node; shorten 'every' or 'down'"))
         }
         for (turn, start) in stride(
             from: workload.start + period,
@@ -125,7 +139,9 @@ struct Timeline: Sendable {
             try readShape(fields, into: &fault, nodes: nodes)
         } else if fault.kind != .heal {
             let place: JSON5 = try fields.require("node")
-            if try place.text() != "leader" { fault.node = try nodes.node(place.text(), at: place) }
+            if try place.text() != "leader" {
+                fault.node = try nodes.node(place.text(), at: place, or: ["leader"])
+            }
         }
         return fault
     }
@@ -168,7 +184,9 @@ struct Timeline: Sendable {
                     ![1, all.count - 1].contains(abs($0.from - $0.to))
                 }
             case ("isolate", 1):
-                if names[0] != "leader" { fault.node = try nodes.node(names[0], at: place) }
+                if names[0] != "leader" {
+                    fault.node = try nodes.node(names[0], at: place, or: ["leader"])
+                }
                 return
             case ("bridge", 1):
                 let bridge: Int = try nodes.node(names[0], at: place)
@@ -179,6 +197,10 @@ struct Timeline: Sendable {
                     to: [nodes.node(names[1], at: place)]
                 )
             default:
+                let known: [String] = ["halves", "ring", "isolate", "bridge", "oneway"]
+                if !known.contains(shape), place.hint(for: shape, among: known) != nil {
+                    throw place.unknown("shape", shape, among: known)
+                }
                 throw place.unknown(
                     "shape",
                     text,

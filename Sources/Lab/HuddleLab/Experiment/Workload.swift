@@ -68,6 +68,15 @@ struct Workload: Codable, Sendable {
         return bytes.map { ($0 + Self.bulkMessageBytes - 1) / Self.bulkMessageBytes }
     }
 
+    /// The metric for the time that one message takes.
+    var timeMetric: String? {
+        switch kind {
+        case .echo: "\(lane.rawValue).rtt"
+        case .stream: lane == .reliable ? "reliable.latency" : "fast.age"
+        case .bulk, .state, .churn: nil
+        }
+    }
+
     func dueTime(of number: Int) -> Double { kind == .bulk ? start : start + Double(number) / rate }
 
     func size(of number: Int) -> Int {

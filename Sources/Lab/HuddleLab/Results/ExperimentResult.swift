@@ -15,6 +15,8 @@ package struct RunResult: Codable, Sendable {
     package let problems: [String]
     package let expectations: [Check]
     /// Keyed as in expectations; times are in milliseconds and rates in bits per second.
+    ///
+    /// If `METRIC.unfinished` is present, the statistics of that metric are lower bounds.
     package let metrics: [String: Double]
     package let links: [LinkResult]
     package let blockedPackets: UInt64
@@ -29,24 +31,25 @@ struct Run: Sendable {
     let history: RoomHistory
 
     init(_ records: [Record], of experiment: Experiment, cell: Experiment.Cell, seed: UInt64) {
-        history = RoomHistory(records, of: experiment)
+        let history: RoomHistory = RoomHistory(records, of: experiment)
         let samples: [Sample] =
-            (history.samples + MessageSamples(records, of: experiment, history: history).samples)
+            (history.samples + MessageSamples(records, of: experiment, history: history).samples
+            + WriteSamples(records, of: experiment, history: history).samples)
             .sorted { $0.time < $1.time }
-        self.samples = samples
+        (self.history, self.samples) = (history, samples)
         let (links, blocked) = LinkResult.all(records, cell: cell, names: experiment.nodes.all)
-        var problems: [String] = links.compactMap(\.problem)
-        let hasPartition: Bool = experiment.timeline.faults.contains {
-            $0.kind == .partition && $0.end ?? .infinity >= $0.start + 1
-        }
-        if hasPartition, blocked == 0 { problems.append("the partitions blocked no packet") }
-        for (index, fault) in experiment.timeline.faults.enumerated()
-        where ![.heal, .restart].contains(fault.kind) && history.faults[index] == nil {
-            problems.append(
-                "the \(fault.kind) at \(significant(fault.start)) s found its node down"
+        let problems: [String] =
+            links.compactMap(\.problem) + history.problems
+            + experiment.timeline.omissions.map(\.message)
+        let checks: [Check] = experiment.expectations.map { expectation in
+            let evidence: Evidence = Evidence(
+                for: expectation,
+                in: samples,
+                observedUntil: history.observedUntil,
+                duration: experiment.duration
             )
+            return Check(expectation, evidence: evidence)
         }
-        let checks: [Check] = experiment.expectations.map { $0.check(samples) }
         result = RunResult(
             parameters: cell.parameters
                 + (experiment.repeats > 1 ? [Parameter(key: "seed", value: "\(seed)")] : []),
@@ -64,13 +67,18 @@ struct Run: Sendable {
         let groups: [String: [Sample]] = Dictionary(grouping: samples, by: \.metric)
         var figures: [String: Double] = [:]
         for metric in Metric.all {
-            let values: [Double] = groups[metric.name, default: []].filter { $0.time >= warmup }
-                .map(\.value).sorted()
+            let own: [Sample] = groups[metric.name, default: []].filter { $0.time >= warmup }
+            let values: [Double] = own.map(\.value).sorted()
+            let unfinished: Int = own.count(where: \.isUnfinished)
+            if unfinished > 0 { figures["\(metric.name).unfinished"] = Double(unfinished) }
             switch metric.kind {
             case .gauge: figures[metric.name] = groups[metric.name]?.last?.value
             case .counter:
                 let family: String = String(metric.name.prefix { $0 != "." })
-                if groups.keys.contains(where: { $0.hasPrefix(family) }) {
+                // The totals of the final state have a sample whenever replicas were read.
+                let isUnread: Bool =
+                    family == "state" && own.isEmpty && metric.name != "state.acked"
+                if !isUnread, groups.keys.contains(where: { $0.hasPrefix(family) }) {
                     figures[metric.name] = values.reduce(0, +)
                 }
             case .distribution(let usual?): figures[metric.name] = usual.value(ofSorted: values)

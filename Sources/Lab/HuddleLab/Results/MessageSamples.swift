@@ -1,8 +1,12 @@
-/// Derives the samples of messages and writes from the records of a run.
+/// Derives the samples of messages from the records of a run.
 struct MessageSamples {
     private struct Stream: Hashable {
         let workload: Int
         let pair: NodePair
+
+        func message(_ number: Int) -> SenderDrops.Message {
+            SenderDrops.Message(workload: workload, pair: pair, number: number)
+        }
     }
 
     private typealias Arrival = (number: Int, time: Double, isIntact: Bool)
@@ -33,14 +37,51 @@ struct MessageSamples {
             default: break
             }
         }
-        for (index, workload) in experiment.workloads.enumerated() where workload.kind != .state {
-            for pair in workload.pairs {
-                let stream: Stream = Stream(workload: index, pair: pair)
-                addDelivery(of: sent[stream] ?? [], arrivals[stream] ?? [], workload, pair)
-                if workload.kind == .bulk { addBulk(arrivals[stream] ?? [], workload, pair) }
-            }
+        let streams: [Stream] = experiment.workloads.enumerated().flatMap { index, workload in
+            workload.kind == .state ? [] : workload.pairs.map { Stream(workload: index, pair: $0) }
         }
-        addState(records)
+        var undelivered: [SenderDrops.Message] = []
+        for stream in streams where experiment.workloads[stream.workload].lane == .fast {
+            let arrived: Set<Int> = Set(arrivals[stream, default: []].map(\.number))
+            undelivered += sent[stream, default: []].filter { !arrived.contains($0) }.map(
+                stream.message
+            )
+        }
+        let drops: SenderDrops = SenderDrops(
+            records,
+            undelivered: undelivered,
+            workloads: experiment.workloads
+        )
+        for stream in streams {
+            let (workload, pair): (Workload, NodePair) = (
+                experiment.workloads[stream.workload], stream.pair
+            )
+            let own: [Arrival] = arrivals[stream] ?? []
+            let delivered: Set<Int> = addArrivals(own, workload, pair)
+            for number in sent[stream] ?? [] {
+                let due: Double = workload.dueTime(of: number)
+                let hasArrived: Bool = delivered.contains(number)
+                add("\(workload.lane.rawValue).sent", at: due, pair)
+                if hasArrived { add("\(workload.lane.rawValue).delivered", at: due, pair) }
+                // A sender also drops once an outage has filled its window; such a message is lost.
+                if drops.contains(stream.message(number)), !history.isInterrupted(pair, at: due) {
+                    add("fast.dropped", at: due, pair)
+                } else if workload.lane == .fast {
+                    add("fast.loss", hasArrived ? 0 : 100, at: due, pair)
+                }
+            }
+            if workload.lane == .reliable { addMissing(besides: delivered, own, workload, pair) }
+            if workload.kind == .bulk { addBulk(own, workload, pair) }
+        }
+    }
+
+    private func sample(
+        _ metric: String,
+        _ value: Double,
+        at time: Double,
+        _ pair: NodePair
+    ) -> Sample {
+        Sample(time: time, metric: metric, value: value, from: pair.from, to: pair.to)
     }
 
     private mutating func add(
@@ -49,18 +90,15 @@ struct MessageSamples {
         at time: Double,
         _ pair: NodePair
     ) {
-        samples.append(
-            Sample(time: time, metric: metric, value: value, from: pair.from, to: pair.to)
-        )
+        samples.append(sample(metric, value, at: time, pair))
     }
 
-    private mutating func addDelivery(
-        of sent: [Int],
+    /// Returns the numbers of the messages that arrived intact.
+    private mutating func addArrivals(
         _ arrivals: [Arrival],
         _ workload: Workload,
         _ pair: NodePair
-    ) {
-        let lane: String = workload.lane.rawValue
+    ) -> Set<Int> {
         let isReliable: Bool = workload.lane == .reliable
         var delivered: Set<Int> = []
         var highest: Int = -1
@@ -72,27 +110,34 @@ struct MessageSamples {
             }
             if isReliable, number < highest { add("reliable.out_of_order", at: due, pair) }
             highest = max(highest, number)
-            guard workload.kind != .bulk else { continue }
-            let name: String = workload.kind == .echo ? "rtt" : isReliable ? "latency" : "age"
-            add("\(lane).\(name)", (time - due) * 1000, at: due, pair)
+            if let metric = workload.timeMetric { add(metric, (time - due) * 1000, at: due, pair) }
         }
+        return delivered
+    }
+
+    /// Follows the schedule, because a sender that is blocked leaves no record of later messages.
+    private mutating func addMissing(
+        besides delivered: Set<Int>,
+        _ arrivals: [Arrival],
+        _ workload: Workload,
+        _ pair: NodePair
+    ) {
         // An outage interrupts a stream from its last arrival until the node is back.
         let interruptions: [(after: Int, until: Double)] = [pair.from, pair.to].flatMap { node in
             history.outages[node, default: []].map { outage in
                 (arrivals.last { $0.time <= outage.lowerBound }?.number ?? -1, outage.upperBound)
             }
         }
-        for number in sent {
+        let slowest: Double = arrivals.map { $0.time - workload.dueTime(of: $0.number) }.max() ?? 0
+        for number in 0..<(workload.count ?? 0) where !delivered.contains(number) {
             let due: Double = workload.dueTime(of: number)
-            let hasArrived: Bool = delivered.contains(number)
-            add("\(lane).sent", at: due, pair)
-            if hasArrived { add("\(lane).delivered", at: due, pair) }
-            if !isReliable { add("fast.loss", hasArrived ? 0 : 100, at: due, pair) }
-            if isReliable, !hasArrived,
-                !interruptions.contains(where: { number > $0.after && due <= $0.until })
-            {
+            if !interruptions.contains(where: { number > $0.after && due <= $0.until }) {
                 add("reliable.missing", at: due, pair)
             }
+            guard let metric = workload.timeMetric,
+                let wait = history.wait(since: due, of: [pair.from, pair.to], slowest: slowest)
+            else { continue }
+            samples.append(sample(metric, wait * 1000, at: due, pair).unfinished)
         }
     }
 
@@ -117,59 +162,22 @@ struct MessageSamples {
         }
         for (interval, amount) in bytes.enumerated() {
             let middle: Double = workload.start + (Double(interval) + 0.5) * width
-            add("bulk.bytes", amount, at: middle, pair)
-            add("bulk.goodput", amount * 8 / width, at: middle, pair)
-        }
-        if isComplete { add("bulk.time", length * 1000, at: end, pair) }
-        add(
-            "bulk.hash_ok",
-            isPrefix && (isComplete || workload.count == nil) ? 1 : 0,
-            at: end,
-            pair
-        )
-    }
-
-    private mutating func addState(_ records: [Record]) {
-        var acknowledged: [String: Int] = [:]
-        var (lost, conflicts, digests): (Set<String>, Set<String>, Set<String>) = ([], [], [])
-        for record in records {
-            if case .wrote(let workload, let number, let key, let isAcknowledged) = record.event {
-                let due: Double = experiment.workloads[workload].dueTime(of: number)
-                samples.append(
-                    Sample(time: due, metric: "state.writes", value: 1, from: record.node)
-                )
-                guard isAcknowledged else { continue }
-                acknowledged[key] = max(number, acknowledged[key] ?? 0)
-                samples.append(
-                    Sample(time: due, metric: "state.acked", value: 1, from: record.node)
-                )
-                samples.append(
-                    Sample(
-                        time: due,
-                        metric: "state.latency",
-                        value: (record.time - due) * 1000,
-                        from: record.node
-                    )
-                )
-            } else if case .state(let numbers, let listed, let digest) = record.event {
-                lost.formUnion(
-                    acknowledged.filter {
-                        numbers[$0.key] ?? -1 < $0.value && !listed.contains($0.key)
-                    }.keys
-                )
-                conflicts.formUnion(listed)
-                digests.insert(digest)
+            let isObserved: Bool =
+                amount > 0
+                || ![pair.from, pair.to].contains { node in
+                    history.outages[node, default: []].contains { $0.contains(middle) }
+                }
+            for (metric, value) in [("bulk.bytes", amount), ("bulk.goodput", amount * 8 / width)] {
+                var part: Sample = sample(metric, value, at: middle, pair)
+                part.weight = isObserved ? 1 : 0
+                samples.append(part)
             }
         }
-        guard experiment.workloads.contains(where: { $0.kind == .state }) else { return }
-        let totals: KeyValuePairs<String, Int> = [
-            "lost_writes": lost.count, "conflicts": conflicts.count,
-            "divergent": max(digests.count - 1, 0),
-        ]
-        for (name, total) in totals {
-            samples.append(
-                Sample(time: experiment.duration, metric: "state.\(name)", value: Double(total))
-            )
-        }
+        let isIntact: Bool = isPrefix && (isComplete || workload.count == nil)
+        var time: Sample = sample("bulk.time", length * 1000, at: end, pair)
+        var hash: Sample = sample("bulk.hash_ok", isIntact ? 1 : 0, at: end, pair)
+        (time.since, hash.since) = (workload.start, workload.start)
+        if workload.count != nil { samples.append(isComplete ? time : time.unfinished) }
+        samples.append(hash)
     }
 }

@@ -81,9 +81,9 @@ struct Report {
             outcome.problems.map { "<p class=\"invalid\">\($0.escaped)</p>" }.joined()
             + Self.table(
                 "Expectations",
-                ["Result", "Expectation", "Observed"],
+                ["Result", "Expectation", "Observed", "Evidence"],
                 outcome.expectations.map {
-                    [$0.passed ? "✓ passed" : "✕ failed", $0.expectation, $0.observed]
+                    [$0.passed ? "✓ passed" : "✕ failed", $0.expectation, $0.observed, $0.support]
                 }
             ) + RunPlots(run: run, experiment: result.experiment).html + Self.faults(outcome)
             + Self.table(

@@ -1,3 +1,5 @@
+import HuddleConsole
+
 /// The views and faults of a run, with the samples that follow from them.
 struct RoomHistory: Sendable {
     /// A line of `events.ndjson`.
@@ -12,6 +14,19 @@ struct RoomHistory: Sendable {
         let start: Double
         var end: Double
         let label: String
+        /// The directions in which the fault stops traffic.
+        let links: Set<NodePair>
+    }
+
+    /// The time from a leader's end until one of its followers has a new usable view.
+    private struct Failover {
+        let start: Double
+        let followers: Set<Int>
+        let earlierEpochs: Set<String>
+
+        func sample(at time: Double) -> Sample {
+            Sample(time: start, metric: "failover.time", value: (time - start) * 1000)
+        }
     }
 
     private(set) var samples: [Sample] = []
@@ -22,44 +37,102 @@ struct RoomHistory: Sendable {
     private(set) var leaders: [[(time: Double, leader: Int?)]]
     /// For each node, the times from when it stopped until it was back in the room.
     private(set) var outages: [Int: [ClosedRange<Double>]] = [:]
+    /// The end of the run, or the earlier time from which no node ran any more.
+    private(set) var observedUntil: Double
 
     private let experiment: Experiment
-    private var views: [Int: (leader: Int?, members: Int)] = [:]
+    /// The time of the last record, which is after the wait for traffic in flight.
+    private let end: Double
+    private var gauges: RoomGauges
+    private var viewSizes: [Int: Int] = [:]
     private var epochs: Set<String> = []
     private var restarts: [Int: Double] = [:]
-    private var gauges: [String: Int] = [:]
-    private var killedLeader: (time: Double, epochs: Set<String>)?
+    private var failovers: [Failover] = []
+    private var effectivePartitions: Set<Int> = []
 
     init(_ records: [Record], of experiment: Experiment) {
         self.experiment = experiment
         leaders = experiment.nodes.all.map { _ in [] }
-        for record in records {
+        observedUntil = experiment.duration
+        end = max(records.last?.time ?? 0, experiment.duration)
+        gauges = RoomGauges(nodeCount: experiment.nodeCount)
+        let routine: Set<Int> = Self.routineViewChanges(in: records)
+        for (position, record) in records.enumerated() {
             switch record.event {
-            case .view(let epoch, let leader, let members, let isUsable):
-                addView(epoch, (leader, members), isUsable: isUsable, record)
+            case .view(var view):
+                addView(view, record)
+                view.isUsable = view.isUsable || routine.contains(position)
+                gauges.install(view, on: record.node, at: record.time)
             case .began(let index): begin(index, record)
-            case .ended(let index):
-                faults[index]?.end = record.time
-                note("fault-end", faults[index]?.label ?? "", record)
-                if [.kill, .leave].contains(experiment.timeline.faults[index].kind) {
-                    restarts[record.node] = record.time
-                }
+            case .ended(let index): finish(index, record)
+            case .blocked(let index): effectivePartitions.insert(index)
             case .joined:
-                guard let restart = restarts.removeValue(forKey: record.node) else { continue }
+                guard let sample = takeRejoin(of: record.node, at: record.time) else { continue }
                 outages[record.node] = outages[record.node]?.map {
                     $0.clamped(to: -.infinity...record.time)
                 }
                 note("rejoined", "", record)
-                samples.append(
-                    Sample(
-                        time: restart,
-                        metric: "rejoin.time",
-                        value: (record.time - restart) * 1000,
-                        from: record.node
-                    )
-                )
+                samples.append(sample)
             default: break
             }
+        }
+        for node in restarts.keys.sorted() {
+            if let sample = takeRejoin(of: node, at: end) { samples.append(sample.unfinished) }
+        }
+        samples += failovers.map { $0.sample(at: end).unfinished } + gauges.samples
+    }
+
+    /// Describes each fault of the timeline that had no effect.
+    var problems: [String] {
+        experiment.timeline.faults.enumerated().compactMap { index, fault in
+            guard ![.heal, .restart].contains(fault.kind) else { return nil }
+            let subject: String = "the \(fault.kind) at \(significant(fault.start)) s"
+            guard faults[index] != nil else {
+                return "\(subject) found \(fault.node == nil ? "no leader" : "its node down")"
+            }
+            let isIdle: Bool = fault.kind == .partition && !effectivePartitions.contains(index)
+            return isIdle ? "\(subject) blocked no packet" : nil
+        }
+    }
+
+    /// Whether a fault stopped traffic between two nodes, in either direction, at this time.
+    func isInterrupted(_ pair: NodePair, at time: Double) -> Bool {
+        faults.values.contains {
+            $0.start <= time && time <= $0.end
+                && ($0.links.contains(pair)
+                    || $0.links.contains(NodePair(from: pair.to, to: pair.from)))
+        }
+    }
+
+    /// Returns how long something that was due and never finished had waited while its nodes ran.
+    ///
+    /// Returns `nil` if a node was down, or stopped within a second more than the `slowest` success took.
+    func wait(since due: Double, of nodes: [Int], slowest: Double) -> Double? {
+        let stops: [Double] = nodes.compactMap { node in
+            outages[node]?.first { $0.upperBound >= due }?.lowerBound
+        }
+        guard let stop = stops.min() else { return max(end - due, 0) }
+        return stop - due > slowest + 1 ? stop - due : nil
+    }
+
+    /// Returns the positions of unusable views that their leader made usable as the next step.
+    private static func routineViewChanges(in records: [Record]) -> Set<Int> {
+        var previous: [Int: (position: Int, view: ViewReport)] = [:]
+        var positions: Set<Int> = []
+        for (position, record) in records.enumerated() {
+            guard case .view(let view) = record.event,
+                let earlier = previous.updateValue((position, view), forKey: record.node)
+            else { continue }
+            if view.isUsable, earlier.view.heard == nil, earlier.view.leader == view.leader {
+                positions.insert(earlier.position)
+            }
+        }
+        return positions
+    }
+
+    private mutating func takeRejoin(of node: Int, at time: Double) -> Sample? {
+        restarts.removeValue(forKey: node).map {
+            Sample(time: $0, metric: "rejoin.time", value: (time - $0) * 1000, from: node)
         }
     }
 
@@ -68,35 +141,28 @@ struct RoomHistory: Sendable {
         events.append(Event(time: record.time, kind: kind, node: record.node, detail: detail))
     }
 
-    private mutating func addView(
-        _ epoch: String,
-        _ view: (leader: Int?, members: Int),
-        isUsable: Bool,
-        _ record: Record
-    ) {
+    private mutating func addView(_ view: ViewReport, _ record: Record) {
         let name: String = view.leader.map { experiment.nodes.all[$0] } ?? "none"
-        let leader: Int? = isUsable ? view.leader : nil
-        if leaders[record.node].last?.leader != leader
-            || views[record.node]?.members != view.members
-        {
+        let leader: Int? = view.isUsable ? view.leader : nil
+        let size: Int = view.members.count
+        let earlierSize: Int? = viewSizes.updateValue(size, forKey: record.node)
+        if leaders[record.node].last?.leader != leader || earlierSize != size {
             note(
                 "view",
-                "\(view.members) members, leader \(name)\(isUsable ? "" : ", not writable")",
+                "\(size) members, leader \(name)\(view.isUsable ? "" : ", not writable")",
                 record
             )
             leaders[record.node].append((max(record.time, 0), leader))
         }
-        views[record.node] = view
-        if epochs.insert(epoch).inserted, record.time >= 0 {
+        if epochs.insert(view.epoch).inserted, record.time >= 0 {
             samples.append(Sample(time: record.time, metric: "room.view_changes", value: 1))
         }
-        if isUsable, let (time, earlier) = killedLeader, !earlier.contains(epoch) {
-            samples.append(
-                Sample(time: time, metric: "failover.time", value: (record.time - time) * 1000)
-            )
-            killedLeader = nil
+        func isComplete(_ failover: Failover) -> Bool {
+            view.isUsable && failover.followers.contains(record.node)
+                && !failover.earlierEpochs.contains(view.epoch)
         }
-        updateGauges(at: record.time)
+        samples += failovers.filter(isComplete).map { $0.sample(at: record.time) }
+        failovers.removeAll(where: isComplete)
     }
 
     private mutating func begin(_ index: Int, _ record: Record) {
@@ -107,26 +173,35 @@ struct RoomHistory: Sendable {
         faults[index] = Interval(
             start: record.time,
             end: experiment.duration,
-            label: verb + subject
+            label: verb + subject,
+            links: Set(fault.blocked(isolating: record.node, nodeCount: experiment.nodeCount))
         )
         note("fault-start", verb + subject, record)
+        let followers: Set<Int> = gauges.followers(of: record.node)
+        gauges.begin(fault, index: index, node: record.node, nodeCount: experiment.nodeCount)
         guard fault.kind == .kill || fault.kind == .leave else { return }
-        if views.removeValue(forKey: record.node)?.leader == record.node {
-            killedLeader = (record.time, epochs)
+        // A leader that was alone leaves nobody to take over, unless it was the last node.
+        if followers.contains(record.node), followers.count > 1 || !gauges.hasRunningNode {
+            failovers.append(
+                Failover(start: record.time, followers: followers, earlierEpochs: epochs)
+            )
         }
+        if let sample = takeRejoin(of: record.node, at: record.time) {
+            samples.append(sample.unfinished)
+        }
+        viewSizes[record.node] = nil
         outages[record.node, default: []].append(record.time...Double.infinity)
         leaders[record.node].append((record.time, nil))
-        updateGauges(at: record.time)
+        if !gauges.hasRunningNode { observedUntil = fault.start }
     }
 
-    private mutating func updateGauges(at time: Double) {
-        let current: KeyValuePairs<String, Int> = [
-            "room.components": Set(views.values.map(\.leader)).count,
-            "room.members": views.values.map(\.members).min() ?? 0,
-        ]
-        for (metric, value) in current where gauges.updateValue(value, forKey: metric) != value {
-            if time < 0 { samples.removeAll { $0.metric == metric } }
-            samples.append(Sample(time: max(time, 0), metric: metric, value: Double(value)))
-        }
+    private mutating func finish(_ index: Int, _ record: Record) {
+        let fault: Fault = experiment.timeline.faults[index]
+        faults[index]?.end = record.time
+        note("fault-end", faults[index]?.label ?? "", record)
+        gauges.end(fault, index: index, node: record.node)
+        guard fault.kind == .kill || fault.kind == .leave else { return }
+        restarts[record.node] = record.time
+        observedUntil = experiment.duration
     }
 }

@@ -53,7 +53,15 @@ package struct RunDirectory: Sendable {
         encoder.outputFormatting = [
             .sortedKeys, .withoutEscapingSlashes, isPretty ? .prettyPrinted : [],
         ]
-        return String(decoding: (try? encoder.encode(value)) ?? Data(), as: UTF8.self)
+        let text: String = String(decoding: (try? encoder.encode(value)) ?? Data(), as: UTF8.self)
+        // The encoder escapes only the C0 controls, but a terminal acts on others too.
+        return text.unicodeScalars.reduce(into: "") { safe, scalar in
+            if scalar.value < 0x7f || String(scalar).printable.unicodeScalars.count == 1 {
+                safe.unicodeScalars.append(scalar)
+            } else {
+                safe += "\\u" + ("000" + String(scalar.value, radix: 16)).suffix(4)
+            }
+        }
     }
 
     private static func samples(_ result: ExperimentResult) -> String {
@@ -64,8 +72,9 @@ package struct RunDirectory: Sendable {
             for sample in run.samples {
                 let ends: String =
                     "\(sample.from.map { names[$0] } ?? ""),\(sample.to.map { names[$0] } ?? "")"
+                let metric: String = sample.metric + (sample.isUnfinished ? ".unfinished" : "")
                 text +=
-                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(sample.metric),\(decimals(sample.value, 3))\r\n"
+                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(metric),\(decimals(sample.value, 3))\r\n"
             }
         }
         return text
@@ -110,7 +119,11 @@ package struct RunDirectory: Sendable {
             let cases: [String] =
                 [testCase("the requested faults happen", "error", run.problems.first)]
                 + run.expectations.map {
-                    testCase($0.expectation, "failure", $0.passed ? nil : $0.observed)
+                    testCase(
+                        $0.expectation,
+                        "failure",
+                        $0.passed ? nil : "\($0.observed) (\($0.support))"
+                    )
                 }
             let failures: Int = run.expectations.count { !$0.passed }
             return

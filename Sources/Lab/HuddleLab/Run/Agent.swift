@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleControl
 import MeshEngine
 import MeshFaults
 import MeshNet
@@ -19,6 +20,9 @@ actor Agent {
     private var tasks: [Task<Void, Never>] = []
     /// The packets dropped by partitions that have ended.
     private var blocked: UInt64 = 0
+    /// The active blockages of partitions that have not yet dropped a packet here.
+    private var idleBlockages: [Blockage] = []
+    private var fastTotals: [NodeID: FastTotals] = [:]
 
     nonisolated var unownedExecutor: UnownedSerialExecutor {
         unsafe loop.asUnownedSerialExecutor()
@@ -65,13 +69,16 @@ actor Agent {
         case .start(let origin):
             clock.origin = Instant(nanoseconds: origin)
             tasks.append(Task { await reportLinksEachSecond() })
+            tasks.append(Task { await watchDrops() })
             await startTraffic()
-        case .block(let senders): await block(senders.map { addresses[$0] })
+        case .block(let blockages): await block(blockages)
         case .pause(let seconds): blockThread(for: seconds)
         case .leave:
+            await reportDrops()
             await stop()
             tasks.append(Task { await node.stop() })
         case .report:
+            await reportDrops()
             await reportLinks()
             await reportState()
         }
@@ -147,7 +154,9 @@ actor Agent {
         await traffic?.start()
     }
 
-    private func block(_ senders: [FaultPeer]) async {
+    private func block(_ blockages: [Blockage]) async {
+        await reportBlockages()
+        let senders: [FaultPeer] = Set(blockages.map(\.sender)).sorted().map { addresses[$0] }
         blocked += await node.withFaults { rules in
             let dropped: UInt64 = rules.entries.filter(\.rule.isCut).reduce(0) {
                 $0 + $1.counters.cut
@@ -156,19 +165,50 @@ actor Agent {
             for sender in senders { rules.add(FaultRule(nil, peer: sender, direction: .incoming)) }
             return dropped
         }
+        idleBlockages = blockages
+    }
+
+    private func watchDrops() async {
+        while !Task.isCancelled {
+            await clock.sleep(until: clock.now + 0.1)
+            await reportDrops()
+        }
+    }
+
+    /// Reports the partitions that have taken effect, and the fast messages that were not sent.
+    private func reportDrops() async {
+        await reportBlockages()
+        guard plan.workloads.contains(where: { $0.lane == .fast }) else { return }
+        let latest: [NodeID: FastTotals] = await node.fastTotals
+        for (index, peer) in identities.enumerated() {
+            guard let totals = latest[peer] else { continue }
+            let earlier: FastTotals? = fastTotals.updateValue(totals, forKey: peer)
+            let count: UInt64 = earlier.map(totals.increase)?.dropped ?? totals.dropped
+            if count > 0 { emit(.dropped(to: index, count: Int(count))) }
+        }
+    }
+
+    private func reportBlockages() async {
+        guard !idleBlockages.isEmpty else { return }
+        let hit: [FaultPeer?] = await node.withFaults(\.entries)
+            .filter { $0.rule.isCut && $0.counters.cut > 0 }.map(\.rule.peer)
+        let faults: Set<Int> = Set(
+            idleBlockages.filter { hit.contains(addresses[$0.sender]) }.map(\.fault)
+        )
+        idleBlockages.removeAll { faults.contains($0.fault) }
+        for fault in faults.sorted() { emit(.blocked(fault: fault)) }
     }
 
     private func report(_ updates: MailboxSequence<RoomUpdate>) async {
         for await case .view(let view) in updates {
-            let leader: Int? = identities.firstIndex { $0 == view.leader }
-            emit(
-                .view(
-                    epoch: "\(view.epoch)",
-                    leader: leader,
-                    members: view.members.count,
-                    isUsable: view.isUsable
-                )
+            let report: ViewReport = ViewReport(
+                epoch: "\(view.epoch)",
+                leader: identities.firstIndex { $0 == view.leader },
+                members: view.members.compactMap(identities.firstIndex),
+                isUsable: view.isUsable,
+                heard: view.suspension?.have
             )
+            emit(.view(report))
         }
     }
 

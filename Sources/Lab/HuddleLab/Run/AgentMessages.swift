@@ -1,7 +1,7 @@
 /// What one incarnation of a node is told at its start.
 struct AgentPlan: Codable, Sendable {
     /// Changes whenever runners and agents of different builds cannot work together.
-    static let currentVersion: Int = 1
+    static let currentVersion: Int = 2
 
     var version: Int = Self.currentVersion
     let index: Int
@@ -24,6 +24,23 @@ struct AgentContact: Codable, Sendable {
     let identity: [UInt8]
 }
 
+/// A sender that a partition cuts off from one node.
+struct Blockage: Codable, Sendable {
+    /// The partition's index in the timeline.
+    let fault: Int
+    let sender: Int
+}
+
+/// A node's view of the room.
+struct ViewReport: Codable, Sendable {
+    let epoch: String
+    let leader: Int?
+    let members: [Int]
+    var isUsable: Bool
+    /// The number of members in reach, if the node is suspended for lack of a majority.
+    let heard: Int?
+}
+
 /// What the runner tells an agent.
 enum AgentCommand: Codable, Sendable {
     case readClock
@@ -31,8 +48,8 @@ enum AgentCommand: Codable, Sendable {
     case connect([AgentContact], ticket: [UInt8]?)
     /// Starts the workloads; `origin` is the start of the run on the agent's clock.
     case start(origin: Int64)
-    /// Drops the packets of exactly these nodes.
-    case block([Int])
+    /// Drops the packets of exactly these senders.
+    case block([Blockage])
     case pause(seconds: Double)
     case leave
     case report
@@ -45,9 +62,13 @@ struct Record: Codable, Sendable {
         case clock(nanoseconds: Int64)
         case created(ticket: [UInt8])
         case joined
-        case view(epoch: String, leader: Int?, members: Int, isUsable: Bool)
+        case view(ViewReport)
         case sent(workload: Int, number: Int, to: Int)
         case received(workload: Int, number: Int, from: Int, isIntact: Bool)
+        /// The node dropped this many more fast messages instead of sending them.
+        case dropped(to: Int, count: Int)
+        /// A partition has dropped a packet on this node.
+        case blocked(fault: Int)
         case wrote(workload: Int, number: Int, key: String, isAcknowledged: Bool)
         /// The totals of this incarnation for each sender, and the packets that partitions dropped.
         case links([LinkTotals], blocked: UInt64)

@@ -46,9 +46,9 @@ final class Recorder: Sendable {
             case .failed(let message):
                 if isCurrent { state.nodes[node].failure = state.nodes[node].failure ?? message }
             case .joined: state.nodes[node].hasJoined = true
-            case .view(_, let leader, _, _):
+            case .view(let view):
                 guard isCurrent else { return }
-                state.nodes[node].leader = leader
+                state.nodes[node].leader = view.leader
             case .state: state.nodes[node].hasReported = true
             case .sent, .received, .wrote: state.activity += 1
             case .links:
@@ -57,7 +57,7 @@ final class Recorder: Sendable {
                     return state.records[index] = record
                 }
                 state.linkReports[[node, incarnation]] = state.records.count
-            case .began, .ended: break
+            case .dropped, .blocked, .began, .ended: break
             }
             state.records.append(record)
         }

@@ -150,15 +150,13 @@ struct Runner {
         let leader: Int? = leaders.max { one, other in
             leaders.count { $0 == one } < leaders.count { $0 == other }
         }
-        let node: Int = fault.node ?? leader ?? nodes.firstIndex { !$0.isDown } ?? 0
-        guard fault.kind == .partition || !nodes[node].isDown else { return }
-        let isolation: [NodePair] = NodePair.all(
-            from: [node],
-            to: Array(agents.indices),
-            both: true
-        )
+        // A partition with its own cuts needs no node; any one stands for it in the records.
+        guard let node = fault.node ?? leader ?? (fault.cuts.isEmpty ? nil : 0),
+            fault.kind == .partition || !nodes[node].isDown
+        else { return }
         active[index] = (
-            node, fault.kind != .partition ? [] : fault.cuts.isEmpty ? isolation : fault.cuts
+            node,
+            fault.kind == .partition ? fault.blocked(isolating: node, nodeCount: nodes.count) : []
         )
         record(.began(fault: index), node: node)
         switch fault.kind {
@@ -189,11 +187,11 @@ struct Runner {
     }
 
     private func updateCuts() async {
-        let cuts: [NodePair] = active.values.flatMap(\.cuts)
         for node in agents.indices {
-            await agents[node]?.send(
-                .block(Set(cuts.filter { $0.to == node }.map(\.from)).sorted())
-            )
+            let blockages: [Blockage] = active.sorted { $0.key < $1.key }.flatMap { fault, effect in
+                effect.cuts.filter { $0.to == node }.map { Blockage(fault: fault, sender: $0.from) }
+            }
+            await agents[node]?.send(.block(blockages))
         }
     }
 
