@@ -29,6 +29,10 @@ private struct Trouble: Error { var reason: String }
 // What stands behind `#` is a remark.
 extension RunScript {
     private static let head = "huddle sim script 1"
+    /// The latest time of an action, and the longest fault.
+    private static let longestDays: Int = 7
+    /// The most that a clock is ahead; about 30 years, far from where its arithmetic saturates.
+    private static let clockLimit: Duration = .seconds(1_000_000_000)
 
     /// The script as text that ``init(parsing:)`` reads back.
     package var text: String {
@@ -69,6 +73,9 @@ extension RunScript {
             lines: []
         )
         var hasHead = false
+        // Nodes may be declared after the lines that name them.
+        var lineNumbers: [Int] = []
+        var disksLine: Int = 1
         for (place, line) in text.split(separator: "\n", omittingEmptySubsequences: false)
             .enumerated()
         {
@@ -85,6 +92,8 @@ extension RunScript {
                 if hasHead {
                     let remark = parts.count > 1 ? parts[1].drop { $0 == " " } : ""
                     try read(words, remark: String(remark))
+                    if words[0] == "at" { lineNumbers.append(place + 1) }
+                    if words[0] == "disks" { disksLine = place + 1 }
                 } else if words.joined(separator: " ") == Self.head {
                     hasHead = true
                 } else {
@@ -102,20 +111,40 @@ extension RunScript {
                 reason: "a script must have a header and declare its nodes"
             )
         }
-        guard namesItsNodes else {
-            throw ScriptSyntaxError(line: 1, reason: "the script refers to an undeclared node")
+        try checkNodes(lineNumbers: lineNumbers, disksLine: disksLine)
+    }
+
+    /// Refuses undeclared nodes, and jumps that add up to more than a clock can show.
+    private func checkNodes(lineNumbers: [Int], disksLine: Int) throws(ScriptSyntaxError) {
+        let undeclared: String =
+            "undeclared node; the last `node` line declares n\(clocks.count - 1)"
+        guard disks.allSatisfy(clocks.indices.contains) else {
+            throw ScriptSyntaxError(line: disksLine, reason: undeclared)
+        }
+        var jumps: Duration = .zero
+        for (line, number) in zip(lines, lineNumbers) {
+            let isDeclared: Bool
+            switch line {
+            case .work(_, let node, _, _): isDeclared = clocks.indices.contains(node)
+            case .fault(let fault):
+                isDeclared =
+                    fault.action.renamed { clocks.indices.contains($0) ? $0 : nil } == fault.action
+                if case .jump(_, let offset) = fault.action { jumps += offset }
+            }
+            guard isDeclared else { throw ScriptSyntaxError(line: number, reason: undeclared) }
+            guard jumps <= Self.clockLimit else {
+                throw ScriptSyntaxError(
+                    line: number,
+                    reason: "the jumps add up to more than 30 years; use smaller ones"
+                )
+            }
         }
     }
 
-    private var namesItsNodes: Bool {
-        disks.allSatisfy(clocks.indices.contains)
-            && lines.allSatisfy { line in
-                switch line {
-                case .work(_, let node, _, _): clocks.indices.contains(node)
-                case .fault(let fault):
-                    fault.action.renamed { clocks.indices.contains($0) ? $0 : nil } == fault.action
-                }
-            }
+    /// Refuses a time that a run would need too long to reach.
+    fileprivate static func checkLength(_ time: Instant, _ word: String) throws {
+        guard time - .zero > .seconds(longestDays * 86_400) else { return }
+        throw Trouble(reason: "`\(word)` is over \(longestDays) days; use a shorter time")
     }
 
     private mutating func read(_ words: [String], remark: String) throws {
@@ -141,11 +170,12 @@ extension RunScript {
             guard rest.count == 3, rest[1] == "to", let from = Self.time(rest[0]),
                 let to = Self.time(rest[2]), from <= to
             else { throw Trouble(reason: "expected a range such as `faults 3s to 15s`") }
+            try Self.checkLength(to, rest[2])
             safety = from...to
         case "node":
             guard rest.count == 5, Self.node(rest[0]) == clocks.count, rest[1] == "offset",
                 let offset = Self.time(rest[2]), rest[3] == "drift", rest[4].hasSuffix("ppm"),
-                let drift = Int64(rest[4].dropLast(3)), abs(drift) < 100_000, clocks.count < 64
+                let drift = Int64(rest[4].dropLast(3)), drift.magnitude < 100_000, clocks.count < 64
             else {
                 throw Trouble(
                     reason: "expected `node n0 offset 1s drift 0ppm`, with nodes in order"
@@ -159,8 +189,16 @@ extension RunScript {
             guard time >= lines.last?.time ?? .zero else {
                 throw Trouble(reason: "`\(word)` is earlier than the previous line")
             }
+            try Self.checkLength(time, word)
             lines.append(try Self.line(at: time, Array(rest.dropFirst()), remark))
-        default: throw Trouble(reason: "unknown keyword `\(words[0])`")
+        default:
+            let keywords: [String] = [
+                "layer", "seed", "policy", "disks", "planted", "returns", "healed", "faults",
+                "node",
+                "at",
+            ]
+            let hint: String = ScenarioWords.hint(for: words[0], among: keywords)
+            throw Trouble(reason: "unknown keyword `\(words[0])`\(hint)")
         }
     }
 
@@ -259,7 +297,9 @@ extension FaultAction {
             guard let cut = cut(rest[0]) else { throw trouble(words) }
             return .clog(from: cut.from, to: cut.to, for: try duration(words))
         case "slow": return .slow(try node(words, count: 3), try duration(words))
-        case "jump": return .jump(try node(words, count: 3), try duration(words))
+        case "jump":
+            guard let offset = words.last.flatMap(RunScript.time) else { throw trouble(words) }
+            return .jump(try node(words, count: 3), offset - .zero)
         case "sleep": return .sleep(try node(words, count: 3), for: try duration(words))
         case "flood":
             let node = try node(words, count: 4)
@@ -291,6 +331,7 @@ extension FaultAction {
     /// The last word as a time.
     private static func duration(_ words: [String]) throws -> Duration {
         guard let end = words.last.flatMap(RunScript.time) else { throw trouble(words) }
+        try RunScript.checkLength(end, words[words.count - 1])
         return end - .zero
     }
 
