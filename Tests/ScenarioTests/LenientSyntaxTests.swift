@@ -29,6 +29,16 @@ struct LenientSyntaxTests {
         #expect(try trace(typed) == trace(plain))
     }
 
+    @Test("trailing spaces and blank lines do not change a recorded transcript")
+    func transcript() throws {
+        let text = ScenarioFiles.text("s57-distinguished-of-a-pair-leaves.txt")
+        let scenario = try Scenario(parsing: text.replacing("\n", with: " \t\n  \n"))
+        let lines = scenario.run().transcript
+        #expect(scenario.difference(from: lines) == nil)
+        #expect(scenario.difference(from: lines.dropLast()) != nil)
+        #expect(scenario.transcriptCheck?.observations == lines.count)
+    }
+
     @Test("a script may have any case and spacing")
     func script() throws {
         let plain = """

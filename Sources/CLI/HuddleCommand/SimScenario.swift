@@ -12,6 +12,8 @@ enum SimScenario {
         /// What is not so, the transcript below the scenario included.
         var failure: ScenarioFailure?
         var time: Duration
+        /// The statements that passed, and the recorded transcript if it matched.
+        var checks: [ScenarioCheck]
     }
 
     /// Prints the transcript of one, a line for each of several; answers the exit code.
@@ -42,14 +44,18 @@ enum SimScenario {
                 let (file, scenario) = scenarios[number]
                 number += 1
                 if options.rewrites, scenario.transcript != nil, told.report.failure == nil {
-                    if !rewrite(file, scenario, told.report) { failures += 1 }
+                    if !rewrite(file, scenario, told, isJSON: options.isJSON) { failures += 1 }
                 } else {
-                    show(told, file, isAlone: scenarios.count == 1)
+                    if options.isJSON {
+                        print(json(told, file))
+                    } else {
+                        show(told, file, isAlone: scenarios.count == 1)
+                    }
                     if told.failure != nil { failures += 1 }
                 }
             }
         )
-        if scenarios.count > 1 {
+        if scenarios.count > 1, !options.isJSON {
             let verdict = failures == 0 ? "all passed" : "\(failures) failed"
             print("verdict: \(scenarios.count) scenarios, \(verdict)")
         }
@@ -61,39 +67,90 @@ enum SimScenario {
         let begin = clock.now
         let report = scenario.run()
         let failure = report.failure ?? scenario.difference(from: report.transcript)
-        return Told(report: report, failure: failure, time: clock.now - begin)
+        let transcript: ScenarioCheck? = failure == nil ? scenario.transcriptCheck : nil
+        return Told(
+            report: report,
+            failure: failure,
+            time: clock.now - begin,
+            checks: report.checks + (transcript.map { [$0] } ?? [])
+        )
     }
 
     private static func show(_ told: Told, _ file: String, isAlone: Bool) {
         let report = told.report
-        if isAlone || told.failure != nil { for line in report.transcript { print(line) } }
+        let name: String = report.name.printable
+        if isAlone || told.failure != nil {
+            for line in report.transcript { print(line.printable) }
+        }
         guard let failure = told.failure else {
+            for check in isAlone ? told.checks : [] {
+                let count: String = observations(check.observations)
+                print("line \(check.line) passed on \(count): \(check.statement.printable)")
+            }
             let seconds = Int(report.simulated.milliseconds / 1000)
             let time = Int(told.time.milliseconds)
+            let count: String = observations(told.checks.reduce(0) { $0 + $1.observations })
             let trace = hexadecimal(report.traceHash)
-            print("\(report.name)  ok  \(seconds) s in \(time) ms  trace \(trace)")
+            print("\(name)  ok  \(seconds) s in \(time) ms  \(count)  trace \(trace)")
             return
         }
-        print("\(report.name)  FAILED  \(file):\(failure.line)")
-        print("  statement: \(failure.statement)")
-        print("  observed: \(failure.reason)")
+        print("\(name)  FAILED  \(file.printable):\(failure.line)")
+        print("  statement: \(failure.statement.printable)")
+        print("  observed: \(failure.reason.printable)")
+        print("  rests on: \(observations(failure.observations))")
+    }
+
+    private static func observations(_ count: Int) -> String {
+        "\(count) observation\(count == 1 ? "" : "s")"
+    }
+
+    /// One JSON object for one scenario; `isWritten` is the outcome of `--rewrite`.
+    private static func json(_ told: Told, _ file: String, isWritten: Bool? = nil) -> JSON {
+        let checks: [JSON] = told.checks.map { check in
+            .record([
+                "line": JSON.count(check.line), "statement": JSON.string(check.statement),
+                "observations": JSON.count(check.observations),
+            ])
+        }
+        let failure: JSON? = told.failure.map { failure in
+            .record([
+                "line": JSON.count(failure.line), "statement": JSON.string(failure.statement),
+                "observed": JSON.string(failure.reason),
+                "observations": JSON.count(failure.observations),
+            ])
+        }
+        return .record([
+            "scenario": JSON.string(told.report.name), "file": JSON.string(file),
+            "ok": JSON.bool(isWritten ?? (told.failure == nil)),
+            "trace": JSON.string(hexadecimal(told.report.traceHash)),
+            "simulatedSeconds": JSON.number(told.report.simulated.milliseconds / 1000),
+            "observations": JSON.count(told.checks.reduce(0) { $0 + $1.observations }),
+            "checks": JSON.array(checks), "failure": isWritten == nil ? failure : Optional.none,
+            "written": isWritten.map(JSON.bool),
+        ])
     }
 
     /// Returns whether the file was written.
     private static func rewrite(
         _ file: String,
         _ scenario: Scenario,
-        _ report: ScenarioReport
+        _ told: Told,
+        isJSON: Bool
     ) -> Bool {
-        let text = scenario.text(transcript: report.transcript)
+        let text = scenario.text(transcript: told.report.transcript)
+        var problem: String?
         do {
             try Data(text.utf8).write(to: URL(filePath: file), options: .atomic)
-            print("\(report.name)  written")
-            return true
         } catch {
-            print("\(report.name)  not written: \(error.localizedDescription)")
-            return false
+            problem = error.localizedDescription
         }
+        let outcome: String = problem.map { "not written: \($0)" } ?? "written"
+        if isJSON {
+            print(json(told, file, isWritten: problem == nil))
+        } else {
+            print("\(told.report.name)  \(outcome)".printable)
+        }
+        return problem == nil
     }
 
     /// The file itself, or the files of a folder that end in `.txt`, by name.

@@ -88,14 +88,12 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
         switch event {
         case .completed(let request, .success(let completion)):
             if let expected = comparisons[request], !succeeded(completion.result, expected) {
-                return answer(request, .refused("mismatch"))
+                return answer(request, .refused(ScenarioRefusal(reason: .mismatch)))
             }
             answer(request, .ok(completion.position))
-        case .completed(let request, .failure(.suspended(let have, let need))):
-            answer(request, .refused("suspended(\(have),\(need))"))
         case .completed(let request, .failure(let error)):
-            answer(request, .refused("\(error)"))
-        case .refused(let request): answer(request, .refused("suspended"))
+            answer(request, .refused(ScenarioRefusal(error, on: .consensus)))
+        case .refused(let request): answer(request, .refused(ScenarioRefusal(reason: .suspended)))
         case .read(let request, let position):
             guard let key = reads[request], let process = world.nodes[life.node].process else {
                 return
@@ -113,25 +111,30 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
         case .branchDiscarded(let entries):
             discarded[node] += UInt64(entries.count)
             for entry in entries { note(node, "gave up \(text(entry.position))") }
-            told[node].append((world.time, "discarded"))
-        case .merged(let report): tell(report, to: node)
+            record(.discarded, on: node)
+        case .merged(let report):
+            tell(report, to: node)
+            record(.merged, on: node)
         case .left(let reason):
             note(node, "left: \(reason)")
-            told[node].append((world.time, "left"))
+            record(.left, on: node)
         case .refused(let reason):
             note(node, "refused: \(reason)")
-            told[node].append((world.time, "\(reason)"))
-        case .linkShaky(_, let isShaky):
-            told[node].append((world.time, isShaky ? "linkShaky" : "linkSteady"))
+            record(ConsensusScenarioEvent(reason), on: node)
+        case .linkShaky(_, let isShaky): record(isShaky ? .linkShaky : .linkSteady, on: node)
         case .evidence(let against, _, _):
             note(node, "evidence against \(names[against.tag] ?? "?")")
-            told[node].append((world.time, "evidence"))
-        case .stateReplaced: told[node].append((world.time, "stateReplaced"))
-        case .estranged: told[node].append((world.time, "estranged"))
+            record(.evidence, on: node)
+        case .stateReplaced: record(.stateReplaced, on: node)
+        case .estranged: record(.estranged, on: node)
         case .viewInstalled, .viewUsable, .leaderChanged, .applied, .completed, .readReady,
             .readRefused, .roleChanged, .contactWanted:
             break
         }
+    }
+
+    private func record(_ event: ConsensusScenarioEvent, on node: Int) {
+        history.record(event, on: node, at: world.time)
     }
 
     private func succeeded(_ result: [UInt8], _ expected: UInt64) -> Bool {
@@ -159,7 +162,9 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
     }
 
     private func number(_ word: String) -> UInt64 {
-        if let number = Int64(word), abs(number) < 1 << 61 { return UInt64(bitPattern: number) }
+        if let number = Int64(word), number.magnitude < 1 << 61 {
+            return UInt64(bitPattern: number)
+        }
         if let place = words.firstIndex(of: word) { return Self.word | UInt64(place) }
         words.append(word)
         return Self.word | UInt64(words.count - 1)

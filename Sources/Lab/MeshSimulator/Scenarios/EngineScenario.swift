@@ -10,6 +10,9 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
     private var reads: [UInt64: String] = [:]
     /// What each node's disk keeps of the room.
     private var records: [Int: RoomRecord] = [:]
+    /// The session of each `start` command, and the sessions that have existed.
+    private var starts: [UInt64: SessionID] = [:]
+    private var started: Set<SessionID> = []
 
     override func makeProcess(_ life: Life, now: Instant) -> EngineProcess {
         let node = world.nodes[life.node]
@@ -80,6 +83,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
                 leadMode: mode,
                 slot: slot
             )
+            starts[request] = session(name)
             return submit(request, .startSession(blueprint), session(name), demands)
         case .joinSession(let name):
             return submit(request, .join(nonce: request), session(name), Scenario.Demands())
@@ -135,11 +139,12 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         switch event {
         case .completed(let request, .success(let committed)):
             if case .refused(let refusal) = committed.result {
-                return answer(request, .refused(name(of: refusal)))
+                return answer(request, .refused(ScenarioRefusal(refusal)))
             }
+            if let session = starts[request] { started.insert(session) }
             answer(request, .ok(committed.position))
         case .completed(let request, .failure(let failure)):
-            answer(request, .refused(name(of: failure)))
+            answer(request, .refused(refusal(failure)))
         case .readReady(let request, .success(let position)):
             guard let key = reads[request], let process = world.nodes[life.node].process else {
                 return
@@ -149,23 +154,26 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
                 .value(value(key, of: process), position, isPrimary: process.isPrimary)
             )
         case .readReady(let request, .failure(let failure)):
-            answer(request, .refused(name(of: failure)))
+            answer(request, .refused(refusal(failure)))
         case .joined(let request), .left(let request): answer(request, .ok(nil))
-        case .joinFailed(let request, let why): answer(request, .refused("\(why)"))
+        case .joinFailed(let request, let why): answer(request, .refused(ScenarioRefusal(why)))
         case .messaging(.received(let batch)):
-            told[life.node].append((world.time, "message"))
+            record(.message, on: life.node)
             read(batch, on: life.node)
         case .messaging(.finished(let request, let report)):
             let failure: SendFailure? = report.refusal ?? report.failures.first?.reason
-            answer(request, failure.map { .refused("\($0)") } ?? .ok(nil))
+            answer(request, failure.map { .refused(ScenarioRefusal($0)) } ?? .ok(nil))
         case .roomRecord(let record): records[life.node] = record
         case .room(let change): tell(change, to: life.node)
-        case .merged(let report): tell(report, to: life.node)
-        case .evidence: told[life.node].append((world.time, "evidence"))
+        case .roomPhase(.left): presence[life.node] = .left
+        case .merged(let report):
+            tell(report, to: life.node)
+            record(.merged, on: life.node)
+        case .evidence: record(.evidence, on: life.node)
         case .branchDiscarded(let lost):
             discarded[life.node] += UInt64(lost.count)
             for write in lost { note(life.node, "gave up \(text(write.position))") }
-            told[life.node].append((world.time, "discarded"))
+            record(.discarded, on: life.node)
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
             .messaging, .attachment, .peer,
             .clock, .versionMismatch, .store, .audit, .invitedBack, .removed:
@@ -185,50 +193,21 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
     }
 
     private func tell(_ change: RoomEvent, to node: Int) {
-        let event: String
-        switch change {
-        case .memberJoined: event = "memberJoined"
-        case .memberAway: event = "memberAway"
-        case .memberBack: event = "memberBack"
-        case .memberLeft: event = "memberLeft"
-        case .profileChanged: event = "profileChanged"
-        case .sessionStarted: event = "sessionStarted"
-        case .sessionEnded: event = "sessionEnded"
-        case .activityChanged: event = "activityChanged"
-        case .optionsChanged: event = "optionsChanged"
-        case .participantJoined: event = "participantJoined"
-        case .participantAway: event = "participantAway"
-        case .participantBack: event = "participantBack"
-        case .participantReturned: event = "participantReturned"
-        case .participantLeft: event = "participantLeft"
-        case .leadChanged: event = "leadChanged"
-        case .leadModeChanged: event = "leadModeChanged"
-        case .stateRequested: event = "stateRequested"
-        case .valueChanged: event = "valueChanged"
-        case .conflictFound: event = "conflictFound"
-        case .conflictSettled: event = "conflictSettled"
-        case .logAppended: event = "logAppended"
-        case .logRolledBack: event = "logRolledBack"
-        case .moveRefused: event = "moveRefused"
-        case .attachmentAdded: event = "attachmentAdded"
-        case .attachmentRemoved: event = "attachmentRemoved"
-        case .playbackChanged: event = "playbackChanged"
-        case .upgradeNeeded: event = "upgradeNeeded"
-        }
-        told[node].append((world.time, event))
-        note(node, event)
+        if case .sessionStarted(let session) = change { started.insert(session.id) }
+        let event: EngineScenarioEvent = EngineScenarioEvent(change)
+        record(event, on: node)
+        note(node, event.rawValue)
     }
 
-    private func name(of failure: SubmitFailure) -> String {
+    private func record(_ event: EngineScenarioEvent, on node: Int) {
+        history.record(event, on: node, at: world.time)
+    }
+
+    private func refusal(_ failure: SubmitFailure) -> ScenarioRefusal {
         switch failure {
-        case .notJoined: "notJoined"
-        case .refused(let error): "\(error)"
+        case .notJoined: ScenarioRefusal(reason: .notJoined)
+        case .refused(let error): ScenarioRefusal(error, on: .engine)
         }
-    }
-
-    /// The case without what it carries.
-    private func name(of refusal: CommandRefusal) -> String {
-        String("\(refusal)".prefix { $0 != "(" })
     }
 
     // MARK: - Facts
@@ -266,6 +245,22 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             } ?? false
         case .noConflicts: process.room?.conflicts.conflicts.isEmpty ?? false
         default: false
+        }
+    }
+
+    override func hasSubject(of fact: Scenario.Fact, in process: EngineProcess) -> Bool {
+        guard let room = process.room else { return false }
+        switch fact {
+        case .value(let key, _), .conflict(let key, _, _):
+            // A key without a session does not pass the parser.
+            guard let (session, _) = try? split(key) else { return false }
+            return started.contains(session)
+        case .session(let name, isThere: false): return started.contains(session(name))
+        case .participants(let name, let wanted, _) where wanted.isEmpty:
+            return started.contains(session(name))
+        case .participants(let name, _, _), .away(let name, _), .lead(let name, _):
+            return room.session(session(name)) != nil
+        default: return true
         }
     }
 

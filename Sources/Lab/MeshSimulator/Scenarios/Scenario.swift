@@ -43,6 +43,8 @@ package struct Scenario: Sendable {
 extension Scenario {
     /// A statement and where it stands.
     struct Statement: Sendable {
+        /// Unique in the scenario, and ascending in the order of the file.
+        var id: Int
         var line: Int
         /// As it was written, without comments.
         var text: String
@@ -168,13 +170,38 @@ extension Scenario {
     }
 }
 
+extension [Scenario.Statement] {
+    /// The statements in the order of the file, with each loop replaced by its body.
+    var flattened: [Scenario.Statement] {
+        flatMap { statement -> [Scenario.Statement] in
+            guard case .repeated(_, _, let body) = statement.action else { return [statement] }
+            return body.flattened
+        }
+    }
+}
+
+extension Scenario.Action {
+    /// Whether the statement asserts something.
+    var isAssertion: Bool {
+        switch self {
+        case .expect, .never: true
+        case .command(_, _, _, let answer): answer != nil
+        case .at, .after, .network, .repeated: false
+        }
+    }
+}
+
+extension Scenario {
+    /// Returns a key with the number of an iteration for each `@`.
+    static func key(_ key: String, inRound round: Int) -> String {
+        key.split(separator: "@", omittingEmptySubsequences: false).joined(separator: "\(round)")
+    }
+}
+
 extension Scenario.Verb {
     /// The same with the number of a round of `repeat` for each `@` in its key.
     func numbered(_ round: Int) -> Self {
-        func numbered(_ key: String) -> String {
-            key.split(separator: "@", omittingEmptySubsequences: false)
-                .joined(separator: "\(round)")
-        }
+        func numbered(_ key: String) -> String { Scenario.key(key, inRound: round) }
         switch self {
         case .put(let key, let value, let demands):
             return .put(key: numbered(key), value: value, demands)

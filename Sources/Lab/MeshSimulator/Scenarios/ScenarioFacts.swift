@@ -103,6 +103,43 @@ extension Scenario {
     }
 }
 
+extension Scenario.Fact {
+    /// Whether the fact is about what a node reported over time, and not about its present state.
+    var isHistorical: Bool {
+        switch self {
+        case .viewChange, .views, .event, .merge, .outcome: true
+        default: false
+        }
+    }
+
+    /// Whether only a node that has left the room can show the fact.
+    var isDeparture: Bool {
+        switch self {
+        case .role(.left), .event(ConsensusScenarioEvent.left.rawValue): true
+        default: false
+        }
+    }
+
+    /// Returns evidence without observations that knows how many this fact needs.
+    func emptyEvidence(about who: Scenario.Who) -> Evidence {
+        switch self {
+        case .sameHash: Evidence(about: who, minimumNodes: 2)
+        case .answer: Evidence()
+        default: Evidence(about: who)
+        }
+    }
+
+    /// Returns the fact with the number of an iteration for each `@` in its key.
+    func numbered(_ round: Int) -> Self {
+        switch self {
+        case .value(let key, let value): .value(key: Scenario.key(key, inRound: round), value)
+        case .conflict(let key, let kept, let lost):
+            .conflict(key: Scenario.key(key, inRound: round), kept: kept, lost: lost)
+        default: self
+        }
+    }
+}
+
 /// The messages of consensus by the names of `30-consensus.md` §4.
 enum MessageType: UInt8, CaseIterable, Sendable {
     case beacon = 0x01

@@ -8,6 +8,8 @@ struct ScenarioGate {
         var types: [MessageType]
         var pattern: Scenario.LinkPattern
         var isHold: Bool
+        /// Its number in the ledger.
+        var fault: Int
     }
 
     /// Something to do once a node sends a message.
@@ -15,6 +17,8 @@ struct ScenarioGate {
         var node: Int
         var trigger: Scenario.Trigger
         var action: Scenario.NetworkAction
+        /// Its number in the ledger.
+        var fault: Int
     }
 
     /// A datagram that waits for its release.
@@ -37,7 +41,7 @@ struct ScenarioGate {
     /// Whether anybody will ask for ``newest``.
     var keepsNewest = false
     /// What was armed and has come; carried out when the step is over.
-    var fired: Scenario.NetworkAction?
+    var fired: Armed?
     /// The node that stopped in the middle of a step, so that the rest of it is not sent.
     var muted: Int?
 }
@@ -54,24 +58,28 @@ extension ScenarioRun {
             $0.node == from && $0.trigger.type == type && $0.trigger.to ?? to == to
         }), gate.fired == nil {
             let armed = gate.armed.remove(at: place)
-            gate.fired = armed.action
+            gate.fired = armed
             note(from, "\(armed.trigger.isAfter ? "sends" : "is about to send") \(type.name)")
             if !armed.trigger.isAfter {
                 gate.muted = from
                 return false
             }
         }
+        var isHeld: Bool?
         for rule in gate.rules
         where rule.types.contains(type) && rule.pattern.matches(from, to) {
-            if rule.isHold { gate.held.append(.init(bytes: bytes, from: from, to: to)) }
-            return false
+            // The first rule decides; a later one of the same kind has its effect too.
+            isHeld = isHeld ?? rule.isHold
+            if rule.isHold == isHeld { ledger.recordHit(of: rule.fault) }
         }
-        return true
+        if isHeld == true { gate.held.append(.init(bytes: bytes, from: from, to: to)) }
+        return isHeld == nil
     }
 
     // MARK: - Machines and links
 
-    func perform(_ action: Scenario.NetworkAction) throws(ScenarioFailure) {
+    /// Applies a fault; `fault` is the ledger's number for it if a trigger has fired.
+    func perform(_ action: Scenario.NetworkAction, fault: Int? = nil) throws(ScenarioFailure) {
         switch action {
         case .cut(let groups):
             world.faults.partition = .init(groups: groups, cuts: world.faults.partition.cuts)
@@ -85,9 +93,18 @@ extension ScenarioRun {
         case .heal: world.faults.partition = Partition()
         case .link(let rule): apply(rule)
         case .crash(let nodes, nil):
-            for index in nodes where world.nodes[index].process != nil { crash(index) }
+            let fault: Int = fault ?? expectFault(otherwise: "there was no running node to crash")
+            for index in nodes where world.nodes[index].process != nil {
+                ledger.recordHit(of: fault)
+                crash(index)
+            }
         case .pause(let nodes, let time, nil):
-            for index in nodes { world.pause(index, for: time) }
+            let fault: Int = fault ?? expectFault(otherwise: "there was no running node to pause")
+            for index in nodes
+            where world.nodes[index].process != nil && !world.nodes[index].isPaused {
+                ledger.recordHit(of: fault)
+                world.pause(index, for: time)
+            }
         case .crash(let nodes, let trigger?):
             try arm(trigger, nodes) { .crash([$0], nil) }
         case .pause(let nodes, let time, let trigger?):
@@ -97,14 +114,10 @@ extension ScenarioRun {
                 if world.nodes[index].process != nil { crash(index) }
                 try start(index)
             }
-        case .move(let index): world.move(index)
+        case .move(let index): try take(world.move(index))
         case .clock(let index, let jump): world.nodes[index].clock.offset += jump
-        case .drop(let types, let pattern):
-            try requireMessages()
-            gate.rules.append(.init(types: types, pattern: pattern, isHold: false))
-        case .hold(let types, let pattern):
-            try requireMessages()
-            gate.rules.append(.init(types: types, pattern: pattern, isHold: true))
+        case .drop(let types, let pattern): try addRule(types, pattern, isHold: false)
+        case .hold(let types, let pattern): try addRule(types, pattern, isHold: true)
         case .release:
             gate.rules = []
             let held = gate.held
@@ -131,8 +144,34 @@ extension ScenarioRun {
     ) throws(ScenarioFailure) {
         try requireMessages()
         for index in nodes {
-            gate.armed.append(.init(node: index, trigger: trigger, action: action(index)))
+            let receiver: String = trigger.to.map { " to \(scenario.nodes[$0])" } ?? ""
+            let fault: Int = ledger.expectFault(
+                statement,
+                isShared: false,
+                otherwise: "the fault never happened, because \(scenario.nodes[index]) sent no "
+                    + "\(trigger.type.name)\(receiver) after \(Self.text(world.time))"
+            )
+            gate.armed.append(
+                .init(node: index, trigger: trigger, action: action(index), fault: fault)
+            )
         }
+    }
+
+    private func addRule(
+        _ types: [MessageType],
+        _ pattern: Scenario.LinkPattern,
+        isHold: Bool
+    ) throws(ScenarioFailure) {
+        try requireMessages()
+        let fault: Int = expectFault(
+            otherwise: "no message was \(isHold ? "held" : "dropped") while the rule applied"
+        )
+        guard !gate.rules.contains(where: { $0.fault == fault }) else { return }
+        gate.rules.append(.init(types: types, pattern: pattern, isHold: isHold, fault: fault))
+    }
+
+    private func expectFault(otherwise failure: String) -> Int {
+        ledger.expectFault(statement, isShared: true, otherwise: failure)
     }
 
     private func requireMessages() throws(ScenarioFailure) {

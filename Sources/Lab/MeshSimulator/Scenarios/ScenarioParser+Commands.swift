@@ -35,7 +35,7 @@ extension ScenarioParser {
         if words.take("kick") { return .kick(try process(&words)) }
         if words.take("put") {
             let key = try words.next("a key")
-            let value = Self.repeated(try words.next("a value"))
+            let value = try Self.payload("a value", &words)
             return .put(key: key, value: value, try demands(&words))
         }
         if words.take("add") {
@@ -76,12 +76,17 @@ extension ScenarioParser {
             let slot = words.take("slot") ? try words.next("a slot") : ""
             var mode = LeadMode.fixed
             if words.take("lead") {
-                switch try words.next("fixed, switchable or none") {
+                switch words.first {
                 case "fixed": mode = .fixed
                 case "switchable": mode = .switchable
                 case "none": mode = .none
-                default: throw words.expected("fixed, switchable or none after `lead`")
+                default:
+                    throw words.expected(
+                        "fixed, switchable or none after `lead`",
+                        among: ["fixed", "switchable", "none"]
+                    )
                 }
+                _ = try words.next("a lead mode")
             }
             return .startSession(
                 session,
@@ -99,7 +104,7 @@ extension ScenarioParser {
         if words.take("ack") { return .acknowledgeConflict(key: try words.next("a key")) }
         if words.take("send") {
             let session: String = try words.next("a session")
-            return .send(session: session, text: Self.repeated(try words.next("a message")))
+            return .send(session: session, text: try Self.payload("a message", &words))
         }
         if words.take("give") {
             let session = try words.next("a session")
@@ -109,12 +114,22 @@ extension ScenarioParser {
         return nil
     }
 
-    /// `x*1000` stands for a thousand times x.
-    private static func repeated(_ word: String) -> String {
-        guard let star = word.lastIndex(of: "*"), star > word.startIndex,
-            let count = Int(word[star...].dropFirst()), (1...Limits.valueBytes).contains(count)
-        else { return word }
-        return String(repeating: String(word[..<star]), count: count)
+    /// Takes a value or a message; `x*1000` stands for a thousand times x.
+    private static func payload(
+        _ what: String,
+        _ words: inout ScenarioWords
+    ) throws(ScenarioSyntaxError) -> String {
+        guard let word = words.first, let star = word.lastIndex(of: "*"), star > word.startIndex
+        else { return try words.next(what) }
+        let (unit, factor): (Substring, Substring) = (word[..<star], word[star...].dropFirst())
+        let digits: Substring = factor.first == "-" ? factor.dropFirst() : factor
+        guard Int(factor) != nil || (!digits.isEmpty && digits.allSatisfy(\.isNumber)) else {
+            return try words.next(what)
+        }
+        guard let count = Int(factor), count > 0, count <= Limits.messageBytes / unit.utf8.count
+        else { throw words.expected("\(what) of 1 byte to \(Limits.messageBytes >> 20) MiB") }
+        _ = try words.next(what)
+        return String(repeating: String(unit), count: count)
     }
 
     private func isEnd(_ word: String) -> Bool { word == "->" || word == "as" }
@@ -130,7 +145,11 @@ extension ScenarioParser {
                 case "majority": demands.level = .majority
                 case "all": demands.level = .all
                 case "durable": demands.level = .durable
-                default: throw words.expected("sequenced, majority, all or durable")
+                default:
+                    throw words.expected(
+                        "sequenced, majority, all or durable",
+                        among: ["sequenced", "majority", "all", "durable"]
+                    )
                 }
                 _ = try words.next("a level")
             } else if words.take("require") {
@@ -151,19 +170,16 @@ extension ScenarioParser {
         _ words: inout ScenarioWords,
         isFact: Bool = false
     ) throws(ScenarioSyntaxError) -> Scenario.AnswerPattern {
-        func detail() throws(ScenarioSyntaxError) -> String? {
-            guard let word = words.first, word != "within", word != "in" else { return nil }
-            return try words.next("a word")
-        }
+        func hasDetail() -> Bool { ![nil, "within", "in"].contains(words.first) }
         func within() throws(ScenarioSyntaxError) -> Duration {
             !isFact && words.take("within") ? try words.time() : Self.patience
         }
         if words.take("ok") {
-            let position = try detail()
+            let position: String? = hasDetail() ? try self.position(&words) : nil
             return .ok(position, within: try within())
         }
         if words.take("refused") {
-            let reason = try detail()
+            let reason: String? = hasDetail() ? try refusal(&words) : nil
             return .refused(reason, within: try within())
         }
         if words.take("value") {
@@ -182,5 +198,17 @@ extension ScenarioParser {
             return .unanswered(try words.time())
         }
         throw words.expected("ok, refused, value or unanswered")
+    }
+
+    /// The name of a reason, or `suspended(HAVE,NEED)`.
+    private func refusal(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> String {
+        if let word = words.first, word.hasPrefix("suspended("), word.hasSuffix(")") {
+            let numbers: [Int] = word.split { "(,)".contains($0) }.compactMap { Int($0) }
+            guard numbers.count == 2, word == "suspended(\(numbers[0]),\(numbers[1]))" else {
+                throw words.expected("a reason such as suspended(1,2)")
+            }
+            return try words.next("a reason")
+        }
+        return try words.name("reasons", among: ScenarioRefusal.names(on: scenario.layer))
     }
 }

@@ -38,7 +38,10 @@ extension ScenarioParser {
                 _ = try fact.next("a fact")
             }
             guard !head.isEmpty, !part.isEmpty else {
-                throw fact.expected("a fact: \(Self.factWords.joined(separator: ", "))")
+                throw fact.expected(
+                    "a fact: \(Self.factWords.joined(separator: ", "))",
+                    among: Self.factWords + (mayWait ? [] : ["all"] + scenario.nodes)
+                )
             }
             var claim = Scenario.Claim(fact: try self.fact(head, &fact))
             if !mayWait, fact.take("in") { claim.range = try range(&fact) }
@@ -58,12 +61,12 @@ extension ScenarioParser {
         let word = words.first ?? ""
         var low = ""
         var high = ""
-        if let dots = word.firstIndex(of: "."), word[dots...].hasPrefix("..") {
-            low = String(word[..<dots])
-            high = String(word[dots...].dropFirst(2))
+        if let dots = word.firstRange(of: "..") {
+            low = String(word[..<dots.lowerBound])
+            high = String(word[dots.upperBound...])
         }
         guard let first = ScenarioWords.time(low), let last = ScenarioWords.time(high),
-            first <= last
+            first < last
         else { throw words.expected("a range such as 5s..65s") }
         _ = try words.next("a range")
         return (.zero + first)...(.zero + last)
@@ -75,7 +78,15 @@ extension ScenarioParser {
     ) throws(ScenarioSyntaxError) -> Scenario.Fact {
         switch head {
         case "view": return .view(try viewPattern(&words))
-        case "view-change": return .viewChange(try viewPattern(&words))
+        case "view-change":
+            let pattern: Scenario.ViewPattern = try viewPattern(&words)
+            guard pattern.isUsable == nil else {
+                throw ScenarioSyntaxError(
+                    line: words.line,
+                    reason: "`usable` describes the current view; use it with `view`"
+                )
+            }
+            return .viewChange(pattern)
         case "views":
             let comparison = try words.comparison()
             let since: Instant? = words.take("since") ? .zero + (try words.time()) : nil
@@ -93,14 +104,7 @@ extension ScenarioParser {
         case "same-hash": return .sameHash
         case "primaries": return .primaries(try words.comparison())
         case "count":
-            let name = try words.next("a counter")
-            guard ScenarioCounters.names.contains(name) else {
-                throw ScenarioSyntaxError(
-                    line: words.line,
-                    reason: "expected one of the counters "
-                        + "\(ScenarioCounters.names.joined(separator: ", ")), found `\(name)`"
-                )
-            }
+            let name: String = try words.name("counters", among: ScenarioCounters.names)
             return .count(name, try words.comparison())
         case "relay":
             let target = try process(&words)
@@ -110,7 +114,9 @@ extension ScenarioParser {
         case "answer":
             let label = try words.next("a label")
             return .answer(label: label, try answer(&words, isFact: true))
-        case "event": return .event(try words.next("an event"))
+        case "event":
+            let kind: String = "\(scenario.layer.rawValue) layer's events"
+            return .event(try words.name(kind, among: scenario.layer.eventNames))
         case "merge", "outcome", "conflict", "conflicts": return try mergeFact(head, &words)
         default: return try sessionFact(head, &words)
         }
@@ -133,7 +139,10 @@ extension ScenarioParser {
             let position = try position(&words)
             guard let outcome = MergeOutcome.allCases.first(where: { "\($0)" == words.first })
             else {
-                throw words.expected("applied, joined, superseded, conflict or duplicate")
+                throw words.expected(
+                    "applied, joined, superseded, conflict or duplicate",
+                    among: MergeOutcome.allCases.map { "\($0)" }
+                )
             }
             _ = try words.next("an outcome")
             return .outcome(position, outcome)
@@ -161,9 +170,9 @@ extension ScenarioParser {
         return try words.next("an epoch")
     }
 
-    private func position(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> String {
+    func position(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> String {
         let parts = words.first?.split(separator: ":", omittingEmptySubsequences: false) ?? []
-        guard parts.count == 2, isEpoch(String(parts[0])), UInt64(parts[1]) != nil else {
+        guard parts.count == 2, isEpoch(String(parts[0])), isNumber(parts[1]) else {
             throw words.expected("a position such as 2@A:7")
         }
         return try words.next("a position")
@@ -204,8 +213,11 @@ extension ScenarioParser {
         var pattern = Scenario.ViewPattern()
         while let word = words.first, word != "within", word != "in" {
             if words.take("members") {
+                guard words.first != "none" else { throw words.expected("at least one member") }
                 pattern.members = try processes(&words).sorted()
             } else if words.take("parents") {
+                guard words.first?.split(separator: ",").allSatisfy({ isEpoch(String($0)) }) == true
+                else { throw words.expected("epochs such as 2@A,3@B") }
                 pattern.parents = try words.list("epochs such as 2@A").sorted()
             } else if words.take("leader") {
                 pattern.leader = try process(&words)
@@ -227,7 +239,12 @@ extension ScenarioParser {
     }
 
     private func isEpoch(_ word: String) -> Bool {
-        let parts = word.split(separator: "@").map(String.init)
-        return parts.count == 2 && UInt64(parts[0]) != nil && isProcess(parts[1])
+        let parts = word.split(separator: "@", omittingEmptySubsequences: false)
+        return parts.count == 2 && isNumber(parts[0]) && isProcess(String(parts[1]))
+    }
+
+    /// Whether a number is written as the transcript writes it, since a run compares the text.
+    private func isNumber(_ word: Substring) -> Bool {
+        UInt64(word).map { "\($0)" } == String(word)
     }
 }

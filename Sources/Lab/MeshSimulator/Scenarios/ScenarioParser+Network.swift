@@ -52,16 +52,33 @@ extension ScenarioParser {
                     throw ScenarioSyntaxError(
                         line: words.line,
                         reason: "expected a direction such as A->B or A<->B, found `\(text)`"
+                            + hint(forLink: text)
                     )
                 }
                 links.append(Scenario.Link(from: from, to: to))
                 if ends.isBoth { links.append(Scenario.Link(from: to, to: from)) }
             }
+            guard !links.isEmpty else { throw words.expected("a direction such as A->B") }
             return .cutLinks(links)
         }
         var groups = [try nodes(&words)]
         while words.take("|") { groups.append(try nodes(&words)) }
+        // The nodes that no group names form one more group.
+        let sides: [Int?] = scenario.nodes.indices.map { node in
+            groups.firstIndex { $0.contains(node) }
+        }
+        guard !words.isEmpty || sides.contains(where: { $0 != sides[0] }) else {
+            throw ScenarioSyntaxError(
+                line: words.line,
+                reason: "this cut separates no nodes; write groups such as `A | B,C`"
+            )
+        }
         return .cut(groups)
+    }
+
+    private func hint(forLink text: String) -> String {
+        text.split { "<->".contains($0) }.map(String.init).first { !scenario.nodes.contains($0) }
+            .map { ScenarioWords.hint(for: $0, among: scenario.nodes) } ?? ""
     }
 
     private func ends(_ text: String) -> (from: Int?, to: Int?, isBoth: Bool)? {
@@ -76,7 +93,7 @@ extension ScenarioParser {
             return scenario.nodes.firstIndex(of: String(name)).map { .some($0) }
         }
         guard let from = end(left), let to = end(right.dropFirst(2)) else { return nil }
-        return (from, to, isBoth)
+        return from != nil && from == to ? nil : (from, to, isBoth)
     }
 
     private func pattern(
@@ -84,7 +101,7 @@ extension ScenarioParser {
     ) throws(ScenarioSyntaxError) -> Scenario.LinkPattern {
         if words.take("*") { return Scenario.LinkPattern() }
         guard let word = words.first, let ends = ends(word), !ends.isBoth else {
-            throw words.expected("a link such as A->B, A->* or *")
+            throw words.expected("a link such as A->B, A->* or *", among: scenario.nodes)
         }
         _ = try words.next("a link")
         return Scenario.LinkPattern(from: ends.from, to: ends.to)
@@ -113,7 +130,7 @@ extension ScenarioParser {
 
     private func type(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> MessageType {
         guard let word = words.first, let type = MessageType(name: word) else {
-            throw words.expected(Self.typeNames)
+            throw words.expected(Self.typeNames, among: MessageType.allCases.map(\.name))
         }
         _ = try words.next("a message type")
         return type
@@ -127,7 +144,7 @@ extension ScenarioParser {
         let names = (words.first ?? "").split(separator: ",").map { MessageType(name: String($0)) }
         let types = names.compactMap { $0 }
         guard !types.isEmpty, types.count == names.count else {
-            throw words.expected(Self.typeNames)
+            throw words.expected(Self.typeNames, among: MessageType.allCases.map(\.name))
         }
         _ = try words.next("message types")
         return types

@@ -7,7 +7,7 @@ extension Scenario {
     /// Reads a scenario; throws at the first line that says nothing known.
     package init(parsing text: String) throws(ScenarioSyntaxError) {
         var lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
-        if let ruler = lines.firstIndex(of: "----") {
+        if let ruler = lines.firstIndex(where: { Self.trimmed($0) == "----" }) {
             var golden = lines[(ruler + 1)...]
             while golden.last == "" { golden.removeLast() }
             transcript = golden.joined(separator: "\n")
@@ -17,7 +17,7 @@ extension Scenario {
         source = lines.joined(separator: "\n")
         var parser = ScenarioParser(scenario: self)
         for (index, line) in lines.enumerated() { try parser.read(line, number: index + 1) }
-        self = try parser.finish(line: lines.count)
+        self = try parser.finish(line: max(1, lines.count))
     }
 
     /// The scenario's text with this transcript below it.
@@ -28,21 +28,41 @@ extension Scenario {
     /// The first line of a run's transcript that is not the one below the scenario, if it has one there.
     package func difference(from lines: [String]) -> ScenarioFailure? {
         guard let transcript else { return nil }
-        let golden = transcript.split(separator: "\n", omittingEmptySubsequences: false)
+        // Blank lines and spaces around a line are an editor's, and mean nothing.
+        let golden: [(offset: Int, element: Substring)] =
+            transcript.split(separator: "\n", omittingEmptySubsequences: false).map(Self.trimmed)
+            .enumerated().filter { !$0.element.isEmpty }
         let count = max(golden.count, lines.count)
         guard
             let index = (0..<count).first(where: { index in
-                index >= golden.count || index >= lines.count || golden[index] != lines[index]
+                index >= golden.count || index >= lines.count
+                    || golden[index].element != Self.trimmed(lines[index])
             })
-        else { return nil }
+        else {
+            guard golden.isEmpty else { return nil }
+            return ScenarioFailure(
+                line: 1,
+                statement: "----",
+                reason: "no evidence: the transcript is empty",
+                observations: 0
+            )
+        }
+        let offset: Int =
+            index < golden.count ? golden[index].offset : golden.last.map { $0.offset + 1 } ?? 0
         // The ruler stands between the two.
         let above = source.split(separator: "\n", omittingEmptySubsequences: false).count + 1
         return ScenarioFailure(
-            line: above + index + 1,
-            statement: index < golden.count ? String(golden[index]) : "end of transcript",
+            line: above + offset + 1,
+            statement: index < golden.count ? String(golden[index].element) : "end of transcript",
             reason: index < lines.count
                 ? "the run produced `\(lines[index])`" : "the run ended earlier"
         )
+    }
+
+    private static func trimmed(_ line: some StringProtocol) -> Substring {
+        var text: Substring = Substring(line).drop(while: \.isWhitespace)
+        while text.last?.isWhitespace == true { text.removeLast() }
+        return text
     }
 }
 
@@ -51,6 +71,8 @@ struct ScenarioParser {
     var scenario: Scenario
     private var isHeader = true
     private var hasEnded = false
+    private var budget: ScenarioBudget = ScenarioBudget()
+    private var statementCount: Int = 0
     /// The bodies being read: that of the scenario, then those of open `repeat`s.
     private var bodies: [(head: Scenario.Statement?, statements: [Scenario.Statement])] = [
         (nil, [])
@@ -70,13 +92,22 @@ struct ScenarioParser {
             throw ScenarioSyntaxError(line: 1, reason: "expected `scenario NAME` in the header")
         }
         scenario.body = bodies[0].statements
+        var references: ScenarioReferences = ScenarioReferences(scenario, restarts: budget.restarts)
+        try references.check()
         return scenario
     }
 
     /// Reads one line: a remark, settings, or statements with `;` between them.
     mutating func read(_ line: String, number: Int) throws(ScenarioSyntaxError) {
         for part in Self.withoutRemark(line).split(separator: ";") {
-            try readLeniently(part.split(whereSeparator: \.isWhitespace).map(String.init), number)
+            let words: [String] = part.split(whereSeparator: \.isWhitespace).map(String.init)
+            guard words.count <= ScenarioBudget.maximumWords else {
+                throw ScenarioSyntaxError(
+                    line: number,
+                    reason: "a statement has at most \(ScenarioBudget.maximumWords) words; split it"
+                )
+            }
+            try readLeniently(words, number)
         }
     }
 
@@ -103,7 +134,8 @@ struct ScenarioParser {
         guard let first = text.first else { return nil }
         var words: ScenarioWords = ScenarioWords(text[...], line: line)
         let before = (
-            scenario, isHeader, hasEnded, bodies.count, bodies[bodies.count - 1].statements.count
+            scenario, isHeader, hasEnded, bodies.count, bodies[bodies.count - 1].statements.count,
+            budget
         )
         do {
             if isHeader, try readSettings(&words, first) { return nil }
@@ -111,7 +143,7 @@ struct ScenarioParser {
             try readStatement(&words)
             return nil
         } catch {
-            (scenario, isHeader, hasEnded) = (before.0, before.1, before.2)
+            (scenario, isHeader, hasEnded, budget) = (before.0, before.1, before.2, before.5)
             if bodies.count == before.3 {
                 bodies[before.3 - 1].statements.removeSubrange(before.4...)
             }
@@ -169,7 +201,8 @@ struct ScenarioParser {
             switch words.first {
             case "consensus": scenario.layer = .consensus
             case "engine": scenario.layer = .engine
-            default: throw words.expected("`consensus` or `engine`")
+            default:
+                throw words.expected("`consensus` or `engine`", among: ["consensus", "engine"])
             }
             _ = try words.next("a layer")
         case "long":
@@ -198,7 +231,10 @@ struct ScenarioParser {
             _ = try words.next("link")
             scenario.links.append(try linkRule(&words))
         default:
-            throw words.expected("a setting: \(Self.settings.joined(separator: ", "))")
+            throw words.expected(
+                "a setting: \(Self.settings.joined(separator: ", "))",
+                among: Self.settings
+            )
         }
     }
 
@@ -208,17 +244,19 @@ struct ScenarioParser {
                 let isName =
                     name.first?.isUppercase == true
                     && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
-                guard isName else { throw words.expected("a node's name such as A or B2") }
+                guard isName else {
+                    throw words.expected("a node's name such as A or B2", among: Self.settings)
+                }
                 guard !scenario.nodes.contains(name) else { throw words.expected("a unique name") }
+                guard scenario.nodes.count < Limits.members else {
+                    throw ScenarioSyntaxError(
+                        line: words.line,
+                        reason: "expected at most \(Limits.members) nodes"
+                    )
+                }
                 scenario.nodes.append(name)
             }
             _ = try words.next("a name")
-        }
-        guard scenario.nodes.count <= Limits.members else {
-            throw ScenarioSyntaxError(
-                line: words.line,
-                reason: "expected at most \(Limits.members) nodes"
-            )
         }
     }
 
@@ -247,8 +285,11 @@ struct ScenarioParser {
                 clock.offset = try words.time()
             } else if words.take("drift") {
                 clock.driftPartsPerMillion = try words.number("parts per million")
-                guard abs(clock.driftPartsPerMillion) <= 100_000 else {
-                    throw words.expected("a drift of at most 100000")
+                guard clock.driftPartsPerMillion.magnitude <= 100_000 else {
+                    throw ScenarioSyntaxError(
+                        line: words.line,
+                        reason: "expected a drift from -100000 to 100000"
+                    )
                 }
             } else {
                 throw words.expected("`offset TIME` or `drift PPM`")
@@ -259,8 +300,19 @@ struct ScenarioParser {
 
     // MARK: - Statements
 
-    private mutating func add(_ action: Scenario.Action, _ text: String, line: Int) {
-        let statement = Scenario.Statement(line: line, text: text, action: action)
+    private mutating func add(
+        _ action: Scenario.Action,
+        _ text: String,
+        line: Int
+    ) throws(ScenarioSyntaxError) {
+        try budget.charge(action, line: line)
+        statementCount += 1
+        let statement = Scenario.Statement(
+            id: statementCount,
+            line: line,
+            text: text,
+            action: action
+        )
         bodies[bodies.count - 1].statements.append(statement)
     }
 
@@ -277,9 +329,9 @@ struct ScenarioParser {
             let word = words.first ?? ""
             if word.hasPrefix("+"), let time = ScenarioWords.time(word.dropFirst()) {
                 _ = try words.next("a time")
-                add(.after(time), "at \(word)", line: words.line)
+                try add(.after(time), "at \(word)", line: words.line)
             } else {
-                add(.at(try words.time()), "at \(word)", line: words.line)
+                try add(.at(words.time()), "at \(word)", line: words.line)
             }
             guard !words.isEmpty else { return }
         }
@@ -289,16 +341,21 @@ struct ScenarioParser {
         let line = words.line
         let action = try action(&words)
         try words.finish()
-        add(action, text, line: line)
+        try add(action, text, line: line)
     }
 
     private mutating func openRepeat(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) {
         let text = "repeat " + words.rest.joined(separator: " ")
-        let count: Int = try words.number("a repeat count")
+        guard let count = words.first.flatMap({ Int($0) }),
+            (1...ScenarioBudget.maximumSteps).contains(count)
+        else { throw words.expected("a repeat count from 1 to \(ScenarioBudget.maximumSteps)") }
+        _ = try words.next("a repeat count")
         var every = Duration.zero
         if words.take("every") { every = try words.time() }
         try words.finish()
+        try budget.beginLoop(count, every: every, line: words.line)
         let head = Scenario.Statement(
+            id: statementCount,
             line: words.line,
             text: text,
             action: .repeated(count, every: every, [])
@@ -311,7 +368,8 @@ struct ScenarioParser {
         guard bodies.count > 1, let body = bodies.popLast(), let head = body.head,
             case .repeated(let count, let every, _) = head.action
         else { throw ScenarioSyntaxError(line: words.line, reason: "`done` without a `repeat`") }
-        add(.repeated(count, every: every, body.statements), head.text, line: head.line)
+        budget.endLoop()
+        try add(.repeated(count, every: every, body.statements), head.text, line: head.line)
     }
 
     private mutating func action(
@@ -333,7 +391,8 @@ struct ScenarioParser {
         }
         guard let first = words.first, isList(first) else {
             throw words.expected(
-                "a node, or one of expect, never, repeat, \(Self.networkWords)"
+                "a node, or one of expect, never, repeat, \(Self.networkWords)",
+                among: scenario.nodes + (bodies[0].statements.isEmpty ? Self.settings : [])
             )
         }
         return try command(&words)
@@ -342,7 +401,8 @@ struct ScenarioParser {
     // MARK: - Names
 
     func isList(_ word: String) -> Bool {
-        Self.expanded(word).allSatisfy(scenario.nodes.contains)
+        let names: [String] = Self.expanded(word)
+        return !names.isEmpty && names.allSatisfy(scenario.nodes.contains)
     }
 
     func who(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> Scenario.Who {
@@ -350,13 +410,15 @@ struct ScenarioParser {
     }
 
     func nodes(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> [Int] {
-        guard let word = words.first, isList(word) else { throw words.expected(known) }
+        guard let word = words.first, isList(word) else {
+            throw words.expected(known, among: scenario.nodes)
+        }
         return Self.expanded(try words.next("nodes")).compactMap(scenario.nodes.firstIndex)
     }
 
     func node(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> Int {
         guard let word = words.first, let index = scenario.nodes.firstIndex(of: word) else {
-            throw words.expected(known)
+            throw words.expected(known, among: scenario.nodes)
         }
         _ = try words.next("a node")
         return index
@@ -372,7 +434,10 @@ struct ScenarioParser {
             _ = try words.next("none")
             return []
         }
-        guard names.allSatisfy(isProcess) else { throw words.expected("processes such as A,B#2") }
+        guard !names.isEmpty, names.allSatisfy(isProcess) else {
+            throw words.expected("processes such as A,B#2", among: scenario.nodes)
+        }
+        guard Set(names).count == names.count else { throw words.expected("each process once") }
         _ = try words.next("processes")
         return names
     }
@@ -380,7 +445,8 @@ struct ScenarioParser {
     func isProcess(_ name: String) -> Bool {
         let parts = name.split(separator: "#", omittingEmptySubsequences: false).map(String.init)
         guard parts.count <= 2, scenario.nodes.contains(parts[0]) else { return false }
-        return parts.count == 1 || (UInt32(parts[1]) ?? 0) > 1
+        // A run compares names as text, so `B#02` would match nothing.
+        return parts.count == 1 || UInt32(parts[1]).map { $0 > 1 && "\($0)" == parts[1] } == true
     }
 
     func process(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> String {

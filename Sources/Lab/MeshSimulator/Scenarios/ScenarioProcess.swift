@@ -47,39 +47,15 @@ extension EngineProcess: ScenarioProcess {
 
 /// The counters that a scenario can ask for, by name.
 enum ScenarioCounters {
-    static let names = [
-        "received", "sent", "malformed", "misdirected", "views", "attempts", "falseSuspicions",
-        "branchesLost", "snapshotsServed", "snapshotsTaken", "applied", "badSignatures", "pauses",
-        "relaysBegun", "relaysCarried", "relaysReceived", "relaysRefused", "relaysOverBound",
-        discarded,
-    ]
+    /// Every field of the statistics of consensus, and ``discarded``.
+    static let names: [String] =
+        Mirror(reflecting: ConsensusStatistics()).children.compactMap(\.label) + [discarded]
 
     /// Entries that a process gave up because its branch lost; counted by the run.
     static let discarded = "discarded"
 
-    static func value(_ name: String, of statistics: ConsensusStatistics) -> UInt64 {
-        let value: Int
-        switch name {
-        case "received": value = statistics.received
-        case "sent": value = statistics.sent
-        case "malformed": value = statistics.malformed
-        case "misdirected": value = statistics.misdirected
-        case "views": value = statistics.views
-        case "attempts": value = statistics.attempts
-        case "falseSuspicions": value = statistics.falseSuspicions
-        case "branchesLost": value = statistics.branchesLost
-        case "snapshotsServed": value = statistics.snapshotsServed
-        case "snapshotsTaken": value = statistics.snapshotsTaken
-        case "applied": value = statistics.applied
-        case "badSignatures": value = statistics.badSignatures
-        case "pauses": value = statistics.pauses
-        case "relaysBegun": value = statistics.relaysBegun
-        case "relaysCarried": value = statistics.relaysCarried
-        case "relaysReceived": value = statistics.relaysReceived
-        case "relaysRefused": value = statistics.relaysRefused
-        case "relaysOverBound": value = statistics.relaysOverBound
-        default: preconditionFailure("the parser knows its counters: \(name)")
-        }
-        return UInt64(max(0, value))
+    /// Returns the field of this name, or `nil` if there is none.
+    static func value(_ name: String, of statistics: ConsensusStatistics) -> UInt64? {
+        (Mirror(reflecting: statistics).descendant(name) as? Int).map { UInt64(clamping: $0) }
     }
 }

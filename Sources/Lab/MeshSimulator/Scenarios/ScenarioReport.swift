@@ -10,6 +10,8 @@ package struct ScenarioReport: Sendable {
     package var traceHash: UInt64
     /// How much time passed in the world.
     package var simulated: Duration
+    /// The statements that passed, in the order of the file.
+    package var checks: [ScenarioCheck]
 }
 
 /// What a scenario says and what is not so.
@@ -20,12 +22,27 @@ package struct ScenarioFailure: Error, Hashable, Sendable, CustomStringConvertib
     package var statement: String
     /// What was seen instead.
     package var reason: String
+    /// How many observations the failure rests on; zero if the statement observed nothing.
+    package var observations: Int = 1
 
     /// The three in one text.
     package var description: String { "line \(line): `\(statement)`: \(reason)" }
 }
 
 extension Scenario {
+    /// The recorded transcript as a check with one observation per line, if there is one.
+    package var transcriptCheck: ScenarioCheck? {
+        transcript.map { transcript in
+            ScenarioCheck(
+                line: source.count { $0 == "\n" } + 2,
+                statement: "----",
+                observations: transcript.split(separator: "\n").count {
+                    !$0.allSatisfy(\.isWhitespace)
+                }
+            )
+        }
+    }
+
     /// Tells the scenario to the end or to the first thing that is not so.
     ///
     /// `observer` sees every event of the world.

@@ -6,58 +6,48 @@ extension ScenarioRun {
     func nodes(_ who: Scenario.Who) -> [Int] {
         switch who {
         case .all:
-            world.nodes.filter { $0.process != nil && $0.process?.role != .left }.map(\.index)
+            world.nodes.indices.filter { world.nodes[$0].process != nil && role($0) != .left }
         case .nodes(let nodes): nodes
         }
     }
 
-    func expect(
-        _ who: Scenario.Who,
-        _ claims: [Scenario.Claim],
-        within: Duration
-    ) throws(ScenarioFailure) {
-        let since = mark
-        let limit = max(world.time, acted + within)
-        let isSo = try wait(until: limit) {
-            claims.allSatisfy { allHold($0.fact, who, since: since) }
-        }
-        guard !isSo, let claim = claims.first(where: { !allHold($0.fact, who, since: since) })
-        else { return }
-        throw failure("at \(Self.text(world.time)) \(seen(claim.fact, who, since: since))")
+    /// The role of a node's process; an engine has none of its own once it has left.
+    func role(_ index: Int) -> Role? {
+        guard let process = world.nodes[index].process else { return nil }
+        return process.role ?? (presence[index] == .left ? .left : nil)
     }
 
-    private func allHold(_ fact: Scenario.Fact, _ who: Scenario.Who, since: Instant) -> Bool {
+    /// The nodes that a fact is asked of; `all` includes those that left if the fact is about that.
+    func subjects(_ who: Scenario.Who, of fact: Scenario.Fact) -> [Int] {
+        guard who == .all, fact.isDeparture else { return nodes(who) }
+        return world.nodes.indices.filter { world.nodes[$0].process != nil }
+    }
+
+    /// Whether nothing contradicts the fact, which is also so when there is nothing to observe.
+    func allHold(_ fact: Scenario.Fact, _ who: Scenario.Who, since: Moment) -> Bool {
         switch fact {
         case .sameHash: hashes(who).count <= 1
         case .primaries(let comparison): comparison.holds(UInt64(primaries(who).count))
         case .answer(let label, let pattern):
-            labels[label]?.allSatisfy { matches(answers[$0], pattern) } ?? false
-        default: nodes(who).allSatisfy { holds(fact, $0, since: since) }
+            labels[label]?.allSatisfy { matches($0.request, issued: $0.issued, pattern) } ?? false
+        default: subjects(who, of: fact).allSatisfy { holds(fact, $0, since: since) }
         }
     }
 
-    /// The first node with the fact, as `never` asks; the room as a whole counts as `all`.
-    func firstNode(_ who: Scenario.Who, with fact: Scenario.Fact, since: Instant) -> String? {
-        switch fact {
-        case .sameHash, .primaries, .answer:
-            allHold(fact, who, since: since) ? "all" : nil
-        default:
-            nodes(who).first { holds(fact, $0, since: since) }.map { name(life($0)) }
-        }
+    func matches(_ request: UInt64, issued: Instant, _ pattern: Scenario.AnswerPattern) -> Bool {
+        if case .unanswered(let time) = pattern, world.time < issued + time { return false }
+        return matches(answers[request], pattern)
     }
 
-    private func holds(_ fact: Scenario.Fact, _ index: Int, since: Instant) -> Bool {
+    func holds(_ fact: Scenario.Fact, _ index: Int, since: Moment) -> Bool {
         switch fact {
         case .viewChange(let pattern):
-            // The newest come last and are few.
-            return views[index].reversed().prefix { $0.time > since }
-                .contains { matches($0.view, pattern, nil) }
-        case .views(let comparison, let other):
-            return comparison.holds(installed(index, since: other ?? since))
-        case .event(let event):
-            return told[index].reversed().prefix { $0.time > since }.contains { $0.event == event }
+            return history.views(of: index, since: since).contains { matches($0, pattern, nil) }
+        case .views(let comparison, _):
+            return comparison.holds(UInt64(views(counted: fact, index, since: since).count))
+        case .event(let event): return history.events(of: index, since: since).contains(event)
         case .merge(let pattern):
-            return merges[index].contains { $0.time > since && matches($0.report, pattern) }
+            return history.merges(of: index, since: since).contains { matches($0, pattern) }
         case .outcome(let position, let outcome): return self.outcome(position, index) == outcome
         case .count(ScenarioCounters.discarded, let comparison):
             return comparison.holds(discarded[index])
@@ -69,10 +59,11 @@ extension ScenarioRun {
             guard let view = process.view, view.contains(process.process) else { return false }
             return matches(view, pattern, process)
         case .counter(let comparison): return comparison.holds(process.view?.epoch.counter ?? 0)
-        case .role(let role): return process.role == role
+        case .role(let role): return self.role(index) == role
         case .value(let key, let value): return self.value(key, of: process) == value
         case .count(let name, let comparison):
-            return comparison.holds(ScenarioCounters.value(name, of: process.statistics))
+            return ScenarioCounters.value(name, of: process.statistics).map(comparison.holds)
+                ?? false
         case .relay(let target, let helper): return self.helper(of: process, to: target) == helper
         default: return holds(fact, of: process)
         }
@@ -84,8 +75,12 @@ extension ScenarioRun {
         return member.flatMap { process.relay(to: $0.process) }.map { name(of: $0.tag) }
     }
 
-    private func installed(_ index: Int, since: Instant) -> UInt64 {
-        UInt64(views[index].count { $0.time > since })
+    /// The views that a fact counts: those since its own time, if it names one.
+    func views(counted fact: Scenario.Fact, _ index: Int, since: Moment) -> [View] {
+        guard case .views(_, let time?) = fact else {
+            return history.views(of: index, since: since)
+        }
+        return history.views(of: index, since: Moment(time: time))
     }
 
     private func matches(
@@ -122,8 +117,8 @@ extension ScenarioRun {
 
     /// What the node was told last of a command.
     private func outcome(_ position: String, _ index: Int) -> MergeOutcome? {
-        for merge in merges[index].reversed() {
-            for command in merge.report.commands where text(command.position) == position {
+        for merge in history.merges(of: index, since: Moment(time: .zero)).reversed() {
+            for command in merge.commands where text(command.position) == position {
                 return command.outcome
             }
         }
@@ -152,16 +147,16 @@ extension ScenarioRun {
 
     // MARK: - What is seen
 
-    func seen(_ fact: Scenario.Fact, _ who: Scenario.Who, since: Instant) -> String {
+    func seen(_ fact: Scenario.Fact, _ who: Scenario.Who, since: Moment) -> String {
         switch fact {
         case .primaries:
             return "the views considered primary are \(primaries(who).map(text).sorted())"
         case .answer(let label, _):
-            let found = labels[label]?.map { text(answers[$0]) } ?? ["no command has this label"]
-            return found.joined(separator: ", ")
+            let found = labels[label]?.map { text(answers[$0.request]) }
+            return found?.joined(separator: ", ") ?? "no command has this label yet"
         default: break
         }
-        return nodes(who).map { index in
+        return subjects(who, of: fact).map { index in
             let process = world.nodes[index].process
             let what = process.map { seen(fact, index, $0, since: since) } ?? "is not running"
             return "\(name(life(index))) \(what)"
@@ -172,7 +167,7 @@ extension ScenarioRun {
         _ fact: Scenario.Fact,
         _ index: Int,
         _ process: Process,
-        since: Instant
+        since: Moment
     ) -> String {
         switch fact {
         case .view, .counter:
@@ -181,27 +176,25 @@ extension ScenarioRun {
                 + (process.isUsable ? " usable" : "")
             return process.view.map { text($0, flags: flags) } ?? "has no view"
         case .viewChange, .views:
-            let since = if case .views(_, let other?) = fact { other } else { since }
-            let list = views[index].filter { $0.time > since }.map { text($0.view) }
+            let list = views(counted: fact, index, since: since).map { text($0) }
             return "installed \(list.count): \(list.joined(separator: ", "))"
-        case .role: return process.role.map { "is \($0)" } ?? "is not in a room"
+        case .role: return role(index).map { "is \($0)" } ?? "is not in a room"
         case .value(let key, _): return "has \(value(key, of: process) ?? "nothing") in \(key)"
         case .sameHash:
             return "applied \(text(process.applied)), log \(process.appliedHash), "
                 + "state \(hexadecimal(SipHash.hash(process.stateBytes)))"
         case .count(ScenarioCounters.discarded, _): return "discarded \(discarded[index])"
         case .count(let name, _):
-            return "counts \(ScenarioCounters.value(name, of: process.statistics)) \(name)"
+            return "counts \(ScenarioCounters.value(name, of: process.statistics) ?? 0) \(name)"
         case .relay(let target, _):
             return
                 "reaches \(target) \(helper(of: process, to: target).map { "via \($0)" } ?? "directly")"
         case .event:
-            let list = told[index].filter { $0.time > since }.map(\.event)
+            let list = history.events(of: index, since: since)
             return "reported the events [\(list.joined(separator: ", "))]"
         case .merge:
-            let list = merges[index].filter { $0.time > since }.map { merge in
-                "winner \(text(merge.report.winner)) loser \(text(merge.report.loser)) "
-                    + "fork \(fork(of: merge.report))"
+            let list = history.merges(of: index, since: since).map { merge in
+                "winner \(text(merge.winner)) loser \(text(merge.loser)) fork \(fork(of: merge))"
             }
             return "reported \(list.count) merge(s): \(list.joined(separator: ", "))"
         case .outcome(let position, _):
@@ -236,7 +229,6 @@ extension ScenarioRun {
         for command in report.commands {
             note(node, "outcome \(text(command.position)) \(command.outcome)")
         }
-        merges[node].append((world.time, report))
-        told[node].append((world.time, "merged"))
+        history.record(report, on: node, at: world.time)
     }
 }

@@ -13,18 +13,18 @@ package class ScenarioRun<Process: ScenarioProcess> {
     /// How a command was answered.
     enum Answer {
         case ok(Position?)
-        case refused(String)
+        case refused(ScenarioRefusal)
         case value(String?, Position, isPrimary: Bool)
         /// The process is gone.
         case ended
     }
 
-    /// A `never` in force.
-    struct Ban {
-        var statement: Scenario.Statement
-        var who: Scenario.Who
-        var claims: [Scenario.Claim]
-        var since: Instant
+    /// Where a node's current process stands with the room.
+    enum Presence {
+        /// It was not asked to create or join.
+        case outside
+        case entered
+        case left
     }
 
     let scenario: Scenario
@@ -32,24 +32,30 @@ package class ScenarioRun<Process: ScenarioProcess> {
     var gate = ScenarioGate()
     /// The names of processes by their tags.
     var names: [UInt64: String] = [:]
-    /// The views that each node installed, and what was told to its application.
-    var views: [[(time: Instant, view: View)]]
-    var told: [[(time: Instant, event: String)]]
+    var history: ScenarioHistory
+    var ledger: ScenarioLedger = ScenarioLedger()
+    var bans: [ScenarioBan]
+    var presence: [Presence]
     var discarded: [UInt64]
-    /// The merges that each node was told of.
-    var merges: [[(time: Instant, report: MergeReport)]]
     var answers: [UInt64: Answer] = [:]
-    var labels: [String: [UInt64]] = [:]
+    var labels: [String: [(request: UInt64, issued: Instant)]] = [:]
     /// The time of the last `at`: what happened counts from here.
-    var mark = Instant.zero
+    var mark: Moment = Moment(time: .zero)
     /// When the last statement was done that did anything: `within` counts from here.
     private(set) var acted = Instant.zero
     private(set) var transcript: [String] = []
+    /// The statement that is being carried out.
+    private(set) var statement: Scenario.Statement = Scenario.Statement(
+        id: -1,
+        line: 1,
+        text: "scenario",
+        action: .after(.zero)
+    )
 
     private var owners: [UInt64: Life] = [:]
-    private var bans: [Ban] = []
+    /// When the ranges of bans begin and end, the earliest last.
+    private var samplingTimes: [Instant]
     private var checkers = ConsensusCheckers()
-    private var statement = Scenario.Statement(line: 1, text: "scenario", action: .after(.zero))
     private var lastRequest: UInt64 = 0
     /// Which time the innermost `repeat` runs its body, from 1.
     private var round = 0
@@ -63,10 +69,12 @@ package class ScenarioRun<Process: ScenarioProcess> {
     init(_ scenario: Scenario, observer: ((TraceEvent) -> Void)?) {
         self.scenario = scenario
         world = World(seed: scenario.seed)
-        views = Array(repeating: [], count: scenario.nodes.count)
-        told = Array(repeating: [], count: scenario.nodes.count)
+        history = ScenarioHistory(nodes: scenario.nodes.count)
+        let bans: [ScenarioBan] = ScenarioBan.all(in: scenario.body)
+        self.bans = bans
+        samplingTimes = bans.flatMap(\.samplingTimes).sorted(by: >)
+        presence = Array(repeating: .outside, count: scenario.nodes.count)
         discarded = Array(repeating: 0, count: scenario.nodes.count)
-        merges = Array(repeating: [], count: scenario.nodes.count)
         world.trace.observer = observer
     }
 
@@ -94,6 +102,11 @@ package class ScenarioRun<Process: ScenarioProcess> {
     func holds(_ fact: Scenario.Fact, of process: Process) -> Bool { false }
     func seen(_ fact: Scenario.Fact, of process: Process) -> String { "has no sessions" }
 
+    /// Whether the session that a fact speaks of is there to be observed.
+    func hasSubject(of fact: Scenario.Fact, in process: Process) -> Bool {
+        if case .value = fact { true } else { false }
+    }
+
     // MARK: - The run
 
     func run() -> ScenarioReport {
@@ -101,6 +114,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
         do {
             try begin()
             try tell(scenario.body)
+            try finish()
         } catch {
             failure = error
             note(nil, "FAILED \(error)")
@@ -110,7 +124,10 @@ package class ScenarioRun<Process: ScenarioProcess> {
             failure: failure,
             transcript: transcript,
             traceHash: world.trace.digest,
-            simulated: world.time - .zero
+            simulated: world.time - .zero,
+            checks: ledger.checks.filter {
+                $0.line != failure?.line || $0.statement != failure?.statement
+            }
         )
     }
 
@@ -126,6 +143,24 @@ package class ScenarioRun<Process: ScenarioProcess> {
         }
     }
 
+    /// Watches the remaining ranges to their end, and judges what only the end can show.
+    private func finish() throws(ScenarioFailure) {
+        if let last = samplingTimes.first { try advance(to: last) }
+        try ledger.passFaults()
+        try passBans()
+        guard
+            scenario.transcript != nil
+                || scenario.body.flattened.contains(where: \.action.isAssertion)
+        else {
+            throw ScenarioFailure(
+                line: 1,
+                statement: "scenario \(scenario.name)",
+                reason: "the scenario checks nothing; add `expect`, `never` or `-> ok`",
+                observations: 0
+            )
+        }
+    }
+
     private func tell(_ statements: [Scenario.Statement]) throws(ScenarioFailure) {
         for statement in statements {
             self.statement = statement
@@ -136,7 +171,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
     private func tell(_ told: Scenario.Statement) throws(ScenarioFailure) {
         switch told.action {
         case .at(let time): try move(to: .zero + time)
-        case .after(let time): try move(to: mark + time)
+        case .after(let time): try move(to: mark.time + time)
         case .command(let who, let verb, let label, let pattern):
             note(nil, told.text)
             for index in nodes(who) { try command(verb, on: index, label, pattern) }
@@ -144,13 +179,17 @@ package class ScenarioRun<Process: ScenarioProcess> {
         case .network(let action):
             note(nil, told.text)
             try perform(action)
+            try checkBans()
             acted = world.time
         case .expect(let who, let claims, let within):
-            try expect(who, claims, within: within)
+            try expect(who, claims.map { $0.fact.numbered(round) }, within: within)
             note(nil, told.text)
-        case .never(let who, let claims):
+        case .never:
             note(nil, told.text)
-            bans.append(Ban(statement: told, who: who, claims: claims, since: world.time))
+            let now: Moment = history.moment(at: world.time)
+            for index in bans.indices where bans[index].statement.id == told.id {
+                bans[index].reach(at: now)
+            }
             try checkBans()
         case .repeated(let count, let every, let body):
             note(nil, told.text)
@@ -159,11 +198,11 @@ package class ScenarioRun<Process: ScenarioProcess> {
             for number in 0..<count {
                 round = number + 1
                 let begin = world.time
-                mark = begin
+                mark = history.moment(at: begin)
                 try tell(body)
                 if world.time < begin + every { try advance(to: begin + every) }
             }
-            mark = world.time
+            mark = history.moment(at: world.time)
             acted = world.time
         }
     }
@@ -173,7 +212,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
             throw failure("that time has passed; the current time is \(Self.text(world.time))")
         }
         try advance(to: time)
-        mark = time
+        mark = history.moment(at: time)
         acted = time
     }
 
@@ -193,11 +232,13 @@ package class ScenarioRun<Process: ScenarioProcess> {
         let life = life(index)
         owners[request] = life
         switch verb {
-        case .create, .join: joining[life] = request
+        case .create, .join:
+            joining[life] = request
+            presence[index] = .entered
         case .leave: leaving[life] = request
         default: break
         }
-        if let label { labels[label, default: []].append(request) }
+        if let label { labels[label, default: []].append((request, world.time)) }
         try issue(verb.numbered(round), on: index, request: request)
         guard let pattern else { return }
         switch pattern {
@@ -208,6 +249,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
         guard matches(answers[request], pattern) else {
             throw failure("\(name(life)): \(text(answers[request]))")
         }
+        try ledger.pass(statement, on: Evidence(count: 1), otherwise: "no command was issued")
     }
 
     /// Notes how a request was answered.
@@ -222,7 +264,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
         case (.unanswered, nil): true
         case (.ok(let position, _), .ok(let found)?):
             position == nil || found.map(text) == position
-        case (.refused(let reason, _), .refused(let found)?): reason == nil || reason == found
+        case (.refused(let reason, _), .refused(let found)?): reason.map(found.matches) ?? true
         case (.value(let value, let isPrimary, _), .value(let found, _, let wasPrimary)?):
             value == found && (isPrimary == nil || isPrimary == wasPrimary)
         default: false
@@ -233,7 +275,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
         switch answer {
         case nil: "unanswered"
         case .ok(let position): "ok" + (position.map { " \(text($0))" } ?? "")
-        case .refused(let reason): "refused \(reason)"
+        case .refused(let refusal): "refused \(refusal.text)"
         case .value(let value, let position, let isPrimary):
             "value \(value ?? "none") \(isPrimary ? "primary" : "nonprimary") at \(text(position))"
         case .ended: "the process ended before it answered"
@@ -243,16 +285,27 @@ package class ScenarioRun<Process: ScenarioProcess> {
     // MARK: - Steps
 
     func advance(to time: Instant) throws(ScenarioFailure) {
-        while let step = world.step(until: time) { try take(step) }
+        while try step(until: time) {}
     }
 
     /// Advances until the condition holds, and answers whether it does by `limit`.
     func wait(until limit: Instant, _ condition: () -> Bool) throws(ScenarioFailure) -> Bool {
         while !condition() {
-            guard let step = world.step(until: limit) else { return condition() }
-            try take(step)
+            guard try step(until: limit) else { return condition() }
         }
         return true
+    }
+
+    /// Takes one step, or stops where a range begins or ends; returns `false` once at `limit`.
+    private func step(until limit: Instant) throws(ScenarioFailure) -> Bool {
+        let stop: Instant = min(limit, samplingTimes.last ?? limit)
+        if let step = world.step(until: stop) {
+            try take(step)
+            return true
+        }
+        while samplingTimes.last == stop { samplingTimes.removeLast() }
+        try checkBans()
+        return stop < limit
     }
 
     /// Hands a step's events out and checks what must always hold.
@@ -261,10 +314,10 @@ package class ScenarioRun<Process: ScenarioProcess> {
         let life = life(index)
         for event in step.events { try handle(event, of: life) }
         try look(at: process, of: life)
-        if let action = gate.fired {
-            gate.fired = nil
-            try perform(action)
-        }
+        try checkBans(after: index)
+        guard let fired = gate.fired else { return }
+        gate.fired = nil
+        try perform(fired.action, fault: fired.fault)
         try checkBans()
     }
 
@@ -276,7 +329,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
             lastView[life] != view.epoch
         {
             lastView[life] = view.epoch
-            views[life.node].append((world.time, view))
+            history.record(view, on: life.node, at: world.time)
             note(life.node, text(view))
         }
         if let role = process.role, lastRole[life] != role {
@@ -304,25 +357,9 @@ package class ScenarioRun<Process: ScenarioProcess> {
         case .left:
             if let request = leaving.removeValue(forKey: life) { answer(request, .ok(nil)) }
             if let request = joining.removeValue(forKey: life) {
-                answer(request, .refused("left"))
+                answer(request, .refused(ScenarioRefusal(reason: .left)))
             }
         case .joining, .suspended: break
-        }
-    }
-
-    private func checkBans() throws(ScenarioFailure) {
-        for ban in bans {
-            for claim in ban.claims where claim.range?.contains(world.time) ?? true {
-                let since = max(ban.since, claim.range?.lowerBound ?? ban.since)
-                guard let culprit = firstNode(ban.who, with: claim.fact, since: since) else {
-                    continue
-                }
-                throw ScenarioFailure(
-                    line: ban.statement.line,
-                    statement: ban.statement.text,
-                    reason: "\(culprit): \(seen(claim.fact, ban.who, since: since))"
-                )
-            }
         }
     }
 
@@ -333,6 +370,7 @@ package class ScenarioRun<Process: ScenarioProcess> {
         let life = Life(node: index, incarnation: node.incarnation + 1)
         let process = makeProcess(life, now: node.clock.local(world.time))
         names[process.process.tag] = name(life)
+        presence[index] = .outside
         try take(world.start(process, on: index))
     }
 
@@ -357,8 +395,13 @@ package class ScenarioRun<Process: ScenarioProcess> {
 
     // MARK: - Texts
 
-    func failure(_ reason: String) -> ScenarioFailure {
-        ScenarioFailure(line: statement.line, statement: statement.text, reason: reason)
+    func failure(_ reason: String, observations: Int = 1) -> ScenarioFailure {
+        ScenarioFailure(
+            line: statement.line,
+            statement: statement.text,
+            reason: reason,
+            observations: observations
+        )
     }
 
     /// Adds a line to the transcript: the time, the process, what it did.

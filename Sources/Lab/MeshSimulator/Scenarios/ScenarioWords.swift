@@ -15,7 +15,11 @@ package struct ScenarioSyntaxError: Error, Hashable, Sendable, CustomStringConve
 /// The words of one statement, taken one after the other.
 struct ScenarioWords {
     let line: Int
-    var rest: ArraySlice<String>
+    var rest: ArraySlice<String> {
+        didSet { keywords = [] }
+    }
+    /// The keywords that were looked for in vain at the next word.
+    private var keywords: [String] = []
 
     init(_ text: some StringProtocol, line: Int) {
         self.line = line
@@ -45,10 +49,39 @@ struct ScenarioWords {
     var isEmpty: Bool { rest.isEmpty }
     var first: String? { rest.first }
 
-    /// The error that something else was expected here.
-    func expected(_ what: String) -> ScenarioSyntaxError {
-        let found = rest.first.map { "`\($0)`" } ?? "the end of the line"
-        return ScenarioSyntaxError(line: line, reason: "expected \(what), found \(found)")
+    /// The error that something else was expected here, with the name or keyword that is nearest.
+    func expected(_ what: String, among names: [String] = []) -> ScenarioSyntaxError {
+        guard let word = rest.first else {
+            return ScenarioSyntaxError(
+                line: line,
+                reason: "expected \(what), found the end of the line"
+            )
+        }
+        let known: [String] = names + keywords
+        let unknown: Substring? = word.split { ",#<->".contains($0) }
+            .first { !known.contains(String($0)) }
+        let hint: String = unknown.map { Self.hint(for: String($0), among: known) } ?? ""
+        return ScenarioSyntaxError(line: line, reason: "expected \(what), found `\(word)`\(hint)")
+    }
+
+    /// Returns a question that ends an error message, or nothing if no name is near `word`.
+    static func hint(for word: String, among names: [String]) -> String {
+        let lowered: [String] = names.map { $0.lowercased() }
+        guard word.utf8.count <= Limits.keyBytes,
+            let near = suggestion(for: word.lowercased(), among: lowered),
+            let index = lowered.firstIndex(of: near)
+        else { return "" }
+        return "; did you mean `\(names[index])`?"
+    }
+
+    /// Takes the next word if it is one of `names`, which an error calls `kind`.
+    mutating func name(_ kind: String, among names: [String]) throws(ScenarioSyntaxError) -> String
+    {
+        guard let word = rest.first, names.contains(word) else {
+            throw expected("one of the \(kind) \(names.joined(separator: ", "))", among: names)
+        }
+        rest.removeFirst()
+        return word
     }
 
     /// Takes the next word, whatever it is.
@@ -60,7 +93,10 @@ struct ScenarioWords {
 
     /// Takes the next word if it is this one.
     mutating func take(_ word: String) -> Bool {
-        guard rest.first == word else { return false }
+        guard rest.first == word else {
+            keywords.append(word)
+            return false
+        }
         rest.removeFirst()
         return true
     }
@@ -79,7 +115,9 @@ struct ScenarioWords {
     /// A time with its unit.
     mutating func time() throws(ScenarioSyntaxError) -> Duration {
         guard let word = rest.first, let time = Self.time(word) else {
-            throw expected("a time such as 40ms")
+            let isTime: Bool =
+                rest.first?.first?.isNumber == true && rest.first?.last?.isLetter == true
+            throw expected("a time such as 40ms" + (isTime ? ", at most 24h" : ""))
         }
         rest.removeFirst()
         return time

@@ -1,0 +1,74 @@
+import MeshConsensus
+import MeshSession
+
+/// The events of one layer; a run can record no others, so the parser's list is complete.
+protocol ScenarioEvent: RawRepresentable<String>, CaseIterable {}
+
+/// What `event NAME` can name on the consensus layer.
+enum ConsensusScenarioEvent: String, ScenarioEvent {
+    case discarded, merged, left, linkShaky, linkSteady, evidence, stateReplaced, estranged
+    case full, tagCollision, duplicateIdentity, buried, policyMismatch, otherRoom
+
+    init(_ refusal: JoinRefusal) {
+        switch refusal {
+        case .full: self = .full
+        case .tagCollision: self = .tagCollision
+        case .duplicateIdentity: self = .duplicateIdentity
+        case .buried: self = .buried
+        case .policyMismatch: self = .policyMismatch
+        case .otherRoom: self = .otherRoom
+        }
+    }
+}
+
+/// What `event NAME` can name on the engine layer.
+enum EngineScenarioEvent: String, ScenarioEvent {
+    case discarded, merged, evidence, message
+    case memberJoined, memberAway, memberBack, memberLeft, profileChanged, sessionStarted
+    case sessionEnded, activityChanged, optionsChanged, participantJoined, participantAway
+    case participantBack, participantReturned, participantLeft, leadChanged, leadModeChanged
+    case stateRequested, valueChanged, conflictFound, conflictSettled, logAppended
+    case logRolledBack, moveRefused, attachmentAdded, attachmentRemoved, playbackChanged
+    case upgradeNeeded
+
+    init(_ event: RoomEvent) {
+        switch event {
+        case .memberJoined: self = .memberJoined
+        case .memberAway: self = .memberAway
+        case .memberBack: self = .memberBack
+        case .memberLeft: self = .memberLeft
+        case .profileChanged: self = .profileChanged
+        case .sessionStarted: self = .sessionStarted
+        case .sessionEnded: self = .sessionEnded
+        case .activityChanged: self = .activityChanged
+        case .optionsChanged: self = .optionsChanged
+        case .participantJoined: self = .participantJoined
+        case .participantAway: self = .participantAway
+        case .participantBack: self = .participantBack
+        case .participantReturned: self = .participantReturned
+        case .participantLeft: self = .participantLeft
+        case .leadChanged: self = .leadChanged
+        case .leadModeChanged: self = .leadModeChanged
+        case .stateRequested: self = .stateRequested
+        case .valueChanged: self = .valueChanged
+        case .conflictFound: self = .conflictFound
+        case .conflictSettled: self = .conflictSettled
+        case .logAppended: self = .logAppended
+        case .logRolledBack: self = .logRolledBack
+        case .moveRefused: self = .moveRefused
+        case .attachmentAdded: self = .attachmentAdded
+        case .attachmentRemoved: self = .attachmentRemoved
+        case .playbackChanged: self = .playbackChanged
+        case .upgradeNeeded: self = .upgradeNeeded
+        }
+    }
+}
+
+extension SimulatedLayer {
+    /// The names of the events that a scenario on this layer can observe.
+    var eventNames: [String] {
+        self == .consensus
+            ? ConsensusScenarioEvent.allCases.map(\.rawValue)
+            : EngineScenarioEvent.allCases.map(\.rawValue)
+    }
+}
