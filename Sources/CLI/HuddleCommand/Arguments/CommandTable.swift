@@ -607,7 +607,7 @@ let commandTable: [CommandSpecification] = [
             .value("--trials", "N", "with --figures: trials per figure (default: 1000)"),
             .value("--jobs", "N", "number of threads (default: one per core)"),
             .flag("--first", "stop at the first failure"),
-            .flag("--json", "with --seeds or --figures: print JSON, one object per line"),
+            .flag("--json", "with --seeds, --scenario or --figures: print JSON lines"),
         ],
         isOfNode: false,
         allowsOverrides: true,
