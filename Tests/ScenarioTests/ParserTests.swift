@@ -23,7 +23,7 @@ import Testing
             line: "A invent",
             answer:
                 "expected a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, "
-                + "take, give, ack, send, found `invent`"
+                + "take, give, ack, send, state, found `invent`"
         ),
         Wrong(line: "A put k", answer: "expected a value, found the end of the line"),
         Wrong(

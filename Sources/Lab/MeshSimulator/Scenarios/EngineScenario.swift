@@ -8,6 +8,8 @@ import MeshWire
 final class EngineScenario: ScenarioRun<EngineProcess> {
     private var sessions: [String] = []
     private var reads: [UInt64: String] = [:]
+    /// The participants that each node has had in each session, oldest first.
+    private var participations: [Int: [SessionID: [ParticipantID]]] = [:]
     /// What each node's disk keeps of the room.
     private var records: [Int: RoomRecord] = [:]
     /// The session of each `start` command, and the sessions that have existed.
@@ -67,6 +69,12 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
                 session,
                 Scenario.Demands()
             )
+        case .requestState(let name, let isStale):
+            let own: [ParticipantID] = participations[index]?[session(name)] ?? []
+            guard let requester = own.dropLast(isStale ? 1 : 0).last else {
+                throw failure("the node has no \(isStale ? "earlier " : "")participant in \(name)")
+            }
+            command = .messaging(.requestState(request, session(name), requester))
         default: command = try sessionCommand(verb, request)
         }
         try take(world.perform(command, on: index))
@@ -163,6 +171,12 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         case .messaging(.finished(let request, let report)):
             let failure: SendFailure? = report.refusal ?? report.failures.first?.reason
             answer(request, failure.map { .refused(ScenarioRefusal($0)) } ?? .ok(nil))
+        case .messaging(.snapshotWanted(let session, let position)):
+            let snapshot: MessagingCommand = .provideState(session, position, .bytes([]))
+            world.submit(.messaging(snapshot), to: life.node, at: world.time)
+        case .messaging(.state(let request, .success)): answer(request, .ok(nil))
+        case .messaging(.state(let request, .failure(let failure))):
+            answer(request, .refused(ScenarioRefusal(failure)))
         case .roomRecord(let record): records[life.node] = record
         case .room(let change): tell(change, to: life.node)
         case .roomPhase(.left): presence[life.node] = .left
@@ -194,6 +208,11 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
 
     private func tell(_ change: RoomEvent, to node: Int) {
         if case .sessionStarted(let session) = change { started.insert(session.id) }
+        if case .participantJoined(let session, let who) = change,
+            who.process == world.nodes[node].process?.process
+        {
+            participations[node, default: [:]][session, default: []].append(who.id)
+        }
         let event: EngineScenarioEvent = EngineScenarioEvent(change)
         record(event, on: node)
         note(node, event.rawValue)

@@ -90,6 +90,8 @@ extension Scenario {
         case endSession(String, Demands)
         /// A reliable message to all other participants.
         case send(session: String, text: String)
+        /// Asks for a session's state; if `isStale`, on behalf of the node's previous participant.
+        case requestState(session: String, isStale: Bool)
         case takeLead(String)
         case giveLead(String, to: String)
         /// The conflict about a value is seen.
@@ -217,7 +219,7 @@ extension Scenario.Verb {
         case .read(let key, let isLocal): return .read(key: numbered(key), isLocal: isLocal)
         case .create, .join, .leave, .kick, .adoptPrimary, .startSession, .joinSession,
             .leaveSession,
-            .endSession, .takeLead, .giveLead, .send, .acknowledgeConflict:
+            .endSession, .takeLead, .giveLead, .send, .requestState, .acknowledgeConflict:
             return self
         }
     }

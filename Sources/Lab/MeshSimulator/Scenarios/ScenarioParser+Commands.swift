@@ -63,7 +63,7 @@ extension ScenarioParser {
         if let verb = try sessionVerb(&words) { return verb }
         throw words.expected(
             "a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, take, give, "
-                + "ack, send"
+                + "ack, send, state"
         )
     }
 
@@ -105,6 +105,9 @@ extension ScenarioParser {
         if words.take("send") {
             let session: String = try words.next("a session")
             return .send(session: session, text: try Self.payload("a message", &words))
+        }
+        if words.take("state") {
+            return .requestState(session: try words.next("a session"), isStale: words.take("stale"))
         }
         if words.take("give") {
             let session = try words.next("a session")

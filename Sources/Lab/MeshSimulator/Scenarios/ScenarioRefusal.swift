@@ -107,6 +107,18 @@ struct ScenarioRefusal {
         text = "\(failure)"
     }
 
+    init(_ failure: ProtocolFailure) {
+        switch failure {
+        case .notJoined: reason = .notJoined
+        case .ended: reason = .left
+        case .tooManyPending: reason = .busy
+        case .timedOut: reason = .expired
+        case .noArbiter: reason = .noLead
+        case .refused: reason = .invalid
+        }
+        text = reason.rawValue
+    }
+
     init(_ failure: AdmissionFailure) {
         switch failure {
         case .notFound: reason = .notFound
