@@ -125,6 +125,13 @@ let package = Package(
                 "MeshPlayback", "MeshCrypto", "MeshTimeline", "MeshWire",
             ]
         ),
+        layer(
+            "Lab/MeshScenarios",
+            [
+                "MeshSimulator", "MeshEngine", "MeshMessaging", "MeshFaults", "MeshConsensus",
+                "MeshSession", "MeshWire",
+            ]
+        ),
 
         // What touches the machine.
         layer("System/MeshStore", ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"]),
@@ -189,6 +196,7 @@ let package = Package(
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
                 "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshContent", "CBuildInfo",
+                "MeshScenarios",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -288,7 +296,7 @@ let package = Package(
                 "MeshWire",
             ]
         ),
-        tests("ScenarioTests", ["MeshSimulator"], files: ["Scenarios"]),
+        tests("ScenarioTests", ["MeshScenarios", "MeshSimulator"], files: ["Scenarios"]),
         tests("MeshStoreTests", ["MeshStore", "MeshContent", "MeshCrypto", "MeshWire"]),
         tests("MeshNetTests", ["MeshNet", "CLinux", "MeshWire"]),
         tests(

@@ -1,3 +1,4 @@
+import MeshScenarios
 import MeshSimulator
 import MeshWire
 import Testing

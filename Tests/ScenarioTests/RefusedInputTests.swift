@@ -1,4 +1,5 @@
 import MeshConsensus
+import MeshScenarios
 import MeshSimulator
 import MeshWire
 import Testing

@@ -1,5 +1,5 @@
 import Foundation
-import MeshSimulator
+import MeshScenarios
 import Testing
 
 /// What holds of every file in `Scenarios`; `huddle sim --scenario` tells them, and `Tools/test` calls it.

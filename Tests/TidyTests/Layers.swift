@@ -44,6 +44,10 @@ enum Layers {
             "MeshSession", "MeshContent", "MeshPlayback", "MeshMessaging", "MeshTimeline",
             "MeshWire",
         ],
+        "MeshScenarios": [
+            "MeshSimulator", "MeshEngine", "MeshMessaging", "MeshFaults", "MeshConsensus",
+            "MeshSession", "MeshWire",
+        ],
         "MeshStore": ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"],
         "MeshNet": ["CLinux", "MeshWire"],
         "Huddle": [
@@ -70,6 +74,7 @@ enum Layers {
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
             "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "CBuildInfo",
+            "MeshScenarios",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
@@ -118,7 +123,7 @@ enum Layers {
     static let sansIO: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
         "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MessageCoding",
-        "MeshTimeline", "MeshMessaging",
+        "MeshTimeline", "MeshMessaging", "MeshScenarios",
     ]
 
     /// The files that may import a C library where their module's rule is one file, not all.

@@ -1,6 +1,7 @@
 // The parsers of what people type or save.
 import MeshCrypto
 import MeshFaults
+import MeshScenarios
 import MeshSimulator
 import MeshWire
 

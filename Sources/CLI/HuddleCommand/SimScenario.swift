@@ -2,6 +2,7 @@ import Foundation
 import Huddle
 import HuddleConsole
 import HuddleLab
+import MeshScenarios
 import MeshSimulator
 import MeshWire
 

@@ -197,7 +197,10 @@ extension RunScript {
                 "node",
                 "at",
             ]
-            let hint: String = ScenarioWords.hint(for: words[0], among: keywords)
+            let near: String? =
+                words[0].utf8.count <= Limits.keyBytes
+                ? suggestion(for: words[0].lowercased(), among: keywords) : nil
+            let hint: String = near.map { "; did you mean `\($0)`?" } ?? ""
             throw Trouble(reason: "unknown keyword `\(words[0])`\(hint)")
         }
     }

@@ -25,7 +25,7 @@ package final class SimulatedNode<Process: SimulatedProcess> {
     var firewall: Firewall?
     var addresses: [SocketAddress] { [address, secondAddress].compactMap(\.self) }
     /// The node's clock.
-    package internal(set) var clock: VirtualClock
+    package var clock: VirtualClock
     /// The running process; `nil` while the node is down.
     package internal(set) var process: Process?
     /// Counts the processes that ran here, from 1.

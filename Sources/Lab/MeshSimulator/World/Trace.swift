@@ -36,15 +36,17 @@ extension TraceEvent: CustomStringConvertible {
 ///
 /// Each step can be undone, so two inputs of one length that differ in one word never collide; a run
 /// needs no resistance against people, and hashing was a tenth of its time.
-struct TraceHash {
+package struct TraceHash {
     private var state: UInt64 = 0x6a09_e667_f3bc_c908
+
+    package init() {}
 
     mutating func update(_ word: UInt64) {
         state = (state ^ word) &* 0x9e37_79b9_7f4a_7c15
         state ^= state >> 29
     }
 
-    mutating func update(_ span: RawSpan) {
+    package mutating func update(_ span: RawSpan) {
         var reader = ByteReader(span)
         while reader.remaining >= 8 {
             // Eight bytes are there, so the read cannot fail.
@@ -56,7 +58,7 @@ struct TraceHash {
         update(tail)
     }
 
-    func finish() -> UInt64 {
+    package func finish() -> UInt64 {
         var word = state
         word = (word ^ (word >> 32)) &* 0xbf58_476d_1ce4_e5b9
         return word ^ (word >> 29)

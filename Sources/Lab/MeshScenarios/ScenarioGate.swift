@@ -1,4 +1,5 @@
 import MeshFaults
+import MeshSimulator
 import MeshWire
 
 /// What a scenario does to single messages between the sender and the links.

@@ -1,3 +1,5 @@
+package import MeshSimulator
+
 /// How a scenario ended.
 package struct ScenarioReport: Sendable {
     /// The scenario's name.

@@ -2,6 +2,7 @@ import MeshConsensus
 import MeshEngine
 import MeshMessaging
 import MeshSession
+import MeshSimulator
 
 /// Why a command of a scenario was refused.
 struct ScenarioRefusal {

@@ -1,5 +1,6 @@
 import MeshConsensus
 import MeshFaults
+import MeshSimulator
 import MeshWire
 
 /// Tells one scenario; a subclass brings the processes and what their applications ask.
@@ -7,7 +8,7 @@ import MeshWire
 /// Statements are carried out in order. Time moves at `at`, at an `expect … within`, and while a
 /// command's answer is waited for; after each step of the world the invariants of every simulation
 /// and the scenario's own `never`s are checked.
-package class ScenarioRun<Process: ScenarioProcess> {
+class ScenarioRun<Process: ScenarioProcess> {
     typealias Step = World<Process>.Step
 
     /// How a command was answered.

@@ -2,6 +2,7 @@ import MeshMessaging
 import MeshConsensus
 import MeshEngine
 import MeshSession
+import MeshSimulator
 import MeshWire
 
 /// A scenario of whole engines: sessions, participants, values under `SESSION/KEY`.

@@ -1,4 +1,5 @@
 import MeshConsensus
+import MeshSimulator
 import MeshWire
 
 // The verdicts of `expect` and `never`, and what counts as an observation for each fact.

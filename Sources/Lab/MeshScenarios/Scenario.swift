@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshFaults
 import MeshSession
+package import MeshSimulator
 import MeshWire
 
 /// A story of a room as text: what happens when, and what must hold (`30-consensus.md` §14).

@@ -1,5 +1,6 @@
 import MeshConsensus
 import MeshSession
+import MeshSimulator
 import MeshWire
 
 // What applications ask, and how they are answered.

@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshFaults
 import MeshSession
+import MeshSimulator
 import MeshWire
 
 /// Reads lines into a scenario.

@@ -1,4 +1,5 @@
 import MeshConsensus
+import MeshSimulator
 import MeshWire
 
 // What must hold.

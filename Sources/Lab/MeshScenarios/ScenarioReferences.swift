@@ -1,3 +1,5 @@
+import MeshSimulator
+
 /// Refuses statements that name a label, key, value, session or process that cannot exist.
 ///
 /// A `never` or a `none` about a misspelt name would otherwise hold in every run.

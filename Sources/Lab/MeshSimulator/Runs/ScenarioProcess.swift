@@ -44,18 +44,3 @@ extension EngineProcess: ScenarioProcess {
     package var stateBytes: [UInt8] { inspect { $0.snapshot } ?? [] }
     package var appliedHash: Digest { inspect { $0.appliedHash } ?? .zero }
 }
-
-/// The counters that a scenario can ask for, by name.
-enum ScenarioCounters {
-    /// Every field of the statistics of consensus, and ``discarded``.
-    static let names: [String] =
-        Mirror(reflecting: ConsensusStatistics()).children.compactMap(\.label) + [discarded]
-
-    /// Entries that a process gave up because its branch lost; counted by the run.
-    static let discarded = "discarded"
-
-    /// Returns the field of this name, or `nil` if there is none.
-    static func value(_ name: String, of statistics: ConsensusStatistics) -> UInt64? {
-        (Mirror(reflecting: statistics).descendant(name) as? Int).map { UInt64(clamping: $0) }
-    }
-}

@@ -1,4 +1,5 @@
 import MeshConsensus
+import MeshSimulator
 import MeshWire
 
 /// A scenario of views and logs alone, with registers as the room's state.

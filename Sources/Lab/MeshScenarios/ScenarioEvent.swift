@@ -1,5 +1,6 @@
 import MeshConsensus
 import MeshSession
+import MeshSimulator
 
 /// The events of one layer; a run can record no others, so the parser's list is complete.
 protocol ScenarioEvent: RawRepresentable<String>, CaseIterable {}

@@ -1,4 +1,5 @@
 import MeshConsensus
+import MeshSimulator
 import MeshWire
 
 // Whether facts hold, and what is so instead.
