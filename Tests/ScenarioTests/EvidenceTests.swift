@@ -52,7 +52,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         .init("expect A views <= 0 within 1s", "no time has passed"),
         .init("at 2s expect A views <= 0 since 1h", "no time has passed"),
         .init("never view-change", "no time passed after it"),
-        .init("never value k none", "no time passed after it"),
+        .init("never role suspended", "no time passed after it"),
         .init("crash A,B,C; never view-change; at 2s", "did not run"),
         .init("crash C; never B,C role suspended in 1s..2s", "C did not run"),
         .init("never D view-change; at 2s", "D did not run"),

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite("The output of huddle sim --scenario")
-struct SimScenarioTests {
+struct SimOutputTests {
     private let room = "scenario pair\nnodes A B\nA create -> ok; B join via A -> ok\n"
 
     private func json(_ outcome: Program.Outcome) throws -> [String: Any] {
