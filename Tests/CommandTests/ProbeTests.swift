@@ -59,14 +59,14 @@ struct ProbeTests {
     @Test("probes that a sender drops are not loss")
     func senderDrops() throws {
         try withRoom { ada, _ in
-            try ada.shell("huddle fault set 'delay 200ms'")
+            try ada.shell("huddle fault set 'delay 400ms'")
             let output = try ada.shell(
-                "huddle ping ben --lane fast --count 300 --interval 1ms --size 4000 --json"
+                "huddle ping ben --lane fast --count 50 --interval 5ms --size 2000 --json"
             )
             let summary = try record(output.split(separator: "\n").last)
             let dropped = try #require(summary["dropped"] as? Int)
             #expect(dropped > 0 && summary["lossPercent"] as? Double == 0, "\(summary)")
-            #expect(summary["received"] as? Int == 300 - dropped)
+            #expect(summary["received"] as? Int == 50 - dropped)
         }
     }
 

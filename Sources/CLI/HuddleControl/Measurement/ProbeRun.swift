@@ -11,6 +11,8 @@ final class ProbeRun {
         let number: UInt64
         let sequence: Int
         let due: Instant
+        /// Timeouts count from here, so that a sender that falls behind does not cause loss.
+        let sent: Instant
         let recipient: ParticipantID
     }
 
@@ -32,7 +34,7 @@ final class ProbeRun {
     private var sentCount: Int = 0
     private var lastReview: Instant = .zero
     private var drops: ProbeDrops = ProbeDrops()
-    /// When replies arrived, from the due time of the oldest pending probe on.
+    /// When replies arrived, since the oldest pending probe was sent.
     private var replyTimes: Queue<Instant> = Queue()
     private var greetingTime: Duration = .zero
     private var statusRequest: UInt64?
@@ -80,11 +82,11 @@ final class ProbeRun {
             while sentCount < plan.count, start + interval * sentCount <= SystemClock.now() {
                 await send(sentCount, due: start + interval * sentCount, on: service)
                 sentCount += 1
+                try await review(on: service)
             }
             expire(on: service)
-            if let statusDue, statusDue <= SystemClock.now() { await requestStatus(on: service) }
             let due: Instant? = sentCount < plan.count ? start + interval * sentCount : nil
-            guard let deadline = earliest(due, pending.first.map { $0.due + plan.timeout }) else {
+            guard let deadline = earliest(due, pending.first.map { $0.sent + plan.timeout }) else {
                 return
             }
             service.loop.arm(timer, at: min(deadline, statusDue ?? deadline))
@@ -96,7 +98,7 @@ final class ProbeRun {
         guard plan.lane == .fast, statusRequest == nil, let oldest = pending.first else {
             return nil
         }
-        return max(oldest.due + Self.statusInterval, nextStatus)
+        return max(oldest.sent + Self.statusInterval, nextStatus)
     }
 
     private func requestStatus(on service: isolated ProbeService) async {
@@ -112,8 +114,9 @@ final class ProbeRun {
         await service.send(bytes, mode: .reliable, to: peer.participantID, in: session)
     }
 
-    /// Follows the peer across a restart, and reads this node's drops.
+    /// Follows the peer across a restart, and keeps the drops of both nodes current.
     private func review(on service: isolated ProbeService) async throws(ControlFailure) {
+        if let statusDue, statusDue <= SystemClock.now() { await requestStatus(on: service) }
         guard SystemClock.now() >= lastReview + Self.reviewInterval else { return }
         lastReview = SystemClock.now()
         if plan.lane == .fast { drops.updateLocal(service.status(of: peer.node).fast) }
@@ -195,7 +198,13 @@ final class ProbeRun {
             wake.yield()
         }
         pending.append(
-            Pending(number: number, sequence: sequence, due: due, recipient: peer.participantID)
+            Pending(
+                number: number,
+                sequence: sequence,
+                due: due,
+                sent: SystemClock.now(),
+                recipient: peer.participantID
+            )
         )
         // A request for counters ends the peer's load, which a run in the other direction may need.
         let wantsLoad: Bool =
@@ -215,16 +224,16 @@ final class ProbeRun {
     /// Removes the oldest probes that were answered, and reports those that have timed out.
     private func expire(on service: isolated ProbeService) {
         while let probe = pending.first {
-            while let time = replyTimes.first, time < probe.due { replyTimes.popFirst() }
+            while let time = replyTimes.first, time < probe.sent { replyTimes.popFirst() }
             if answered.remove(probe.sequence) == nil {
                 // A restarted peer does not answer what its predecessor was sent.
                 let isOrphaned: Bool = probe.recipient != peer.participantID
-                guard isOrphaned || probe.due + plan.timeout <= SystemClock.now() else { return }
+                guard isOrphaned || probe.sent + plan.timeout <= SystemClock.now() else { return }
                 service.forget(probe.number)
                 var unanswered: ProbeSample = sample(probe.sequence, due: probe.due)
                 if plan.lane == .fast {
                     // On a working link, at least the status request has been answered by then.
-                    let limit: Instant = probe.due + Self.statusInterval * 2 + greetingTime
+                    let limit: Instant = probe.sent + Self.statusInterval * 2 + greetingTime
                     drops.noteTimeout(
                         probesSent: sentCount,
                         wasLinkAlive: replyTimes.first.map { $0 <= limit } ?? false
