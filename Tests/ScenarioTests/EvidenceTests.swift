@@ -41,6 +41,15 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         #expect(report.failure?.observations == 0)
     }
 
+    @Test("a limit that passes while an earlier expectation waits still counts")
+    func overlappingLimits() throws {
+        let failover = "crash A; expect B,C view members B,C within 2s\n"
+        let late = try ScenarioCase(failover + "expect B view members B,C within 10ms").run()
+        #expect(late.failure?.line == 6)
+        let early = try ScenarioCase(failover + "expect B value k old within 10ms").run()
+        #expect(early.failure == nil)
+    }
+
     static let unobserved: [ScenarioCase] = [
         .init("crash C; expect A,B,C same-hash", "C is not running"),
         .init("crash C; expect A,B,C primaries <= 1", "C is not running"),

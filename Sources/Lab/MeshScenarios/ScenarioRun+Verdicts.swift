@@ -13,18 +13,23 @@ extension ScenarioRun {
     ) throws(ScenarioFailure) {
         let since: Moment = mark
         let limit: Instant = max(world.time, acted + within)
+        if let deadline = deadlines.missedDeadline(of: statement, at: world.time) {
+            throw failure(
+                "it did not hold by \(Self.text(deadline)), while an earlier expectation was waiting"
+            )
+        }
         for case .answer(let label, .unanswered(let time)) in facts {
-            if let issued = labels[label]?.last?.issued, world.time < issued + time {
-                try advance(to: issued + time)
+            guard let issued = labels[label]?.last?.issued, world.time < issued + time else {
+                continue
+            }
+            _ = try wait(until: issued + time) {
+                observeDeadlines()
+                return false
             }
         }
         _ = try wait(until: max(limit, world.time)) {
-            facts.allSatisfy { fact in
-                guard allHold(fact, who, since: since) else { return false }
-                // Waiting would satisfy an upper bound on views in the first instant of its window.
-                if case .views = fact { return true }
-                return evidence(for: fact, who, since: since).isSufficient
-            }
+            observeDeadlines()
+            return areMet(facts, who)
         }
         let time: String = Self.text(world.time)
         if let fact = facts.first(where: { !allHold($0, who, since: since) }) {
@@ -37,6 +42,21 @@ extension ScenarioRun {
             let evidence: Evidence = self.evidence(for: fact, who, since: since)
             let gap: String = evidence.isSufficient ? "" : self.gap(in: evidence, for: fact, who)
             try ledger.pass(statement, on: evidence, otherwise: "at \(time) \(gap)")
+        }
+    }
+
+    private func areMet(_ facts: [Scenario.Fact], _ who: Scenario.Who) -> Bool {
+        facts.allSatisfy { fact in
+            guard allHold(fact, who, since: mark) else { return false }
+            // Waiting would satisfy an upper bound on views in the first instant of its window.
+            if case .views = fact { return true }
+            return evidence(for: fact, who, since: mark).isSufficient
+        }
+    }
+
+    private func observeDeadlines() {
+        deadlines.observe(at: world.time) { who, claims in
+            areMet(claims.map { $0.fact.numbered(round) }, who)
         }
     }
 

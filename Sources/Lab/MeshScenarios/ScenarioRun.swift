@@ -36,6 +36,7 @@ class ScenarioRun<Process: ScenarioProcess> {
     var history: ScenarioHistory
     var ledger: ScenarioLedger = ScenarioLedger()
     var bans: [ScenarioBan]
+    var deadlines: ScenarioDeadlines = ScenarioDeadlines()
     var presence: [Presence]
     var discarded: [UInt64]
     var answers: [UInt64: Answer] = [:]
@@ -59,7 +60,7 @@ class ScenarioRun<Process: ScenarioProcess> {
     private var checkers = ConsensusCheckers()
     private var lastRequest: UInt64 = 0
     /// Which time the innermost `repeat` runs its body, from 1.
-    private var round = 0
+    private(set) var round = 0
     private var lastApplied: [Life: Position] = [:]
     private var lastView: [Life: Epoch] = [:]
     private var lastRole: [Life: Role] = [:]
@@ -163,9 +164,15 @@ class ScenarioRun<Process: ScenarioProcess> {
     }
 
     private func tell(_ statements: [Scenario.Statement]) throws(ScenarioFailure) {
-        for statement in statements {
+        var isAfterAction: Bool = true
+        for (index, statement) in statements.enumerated() {
+            if isAfterAction { deadlines = ScenarioDeadlines(statements[index...], after: acted) }
             self.statement = statement
             try tell(statement)
+            switch statement.action {
+            case .expect, .never: isAfterAction = false
+            case .at, .after, .command, .network, .repeated: isAfterAction = true
+            }
         }
     }
 
