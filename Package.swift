@@ -152,8 +152,13 @@ let package = Package(
             ["CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire"]
         ),
         layer(
+            "Lab/HuddleMeasurement",
+            ["Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire"]
+        ),
+        layer(
             "CLI/HuddleControl",
             [
+                "HuddleMeasurement",
                 "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
                 "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
             ]
@@ -169,6 +174,7 @@ let package = Package(
         layer(
             "Lab/HuddleLab",
             [
+                "HuddleMeasurement",
                 "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine",
                 "MeshFaults", "MeshNet", "MeshWire",
             ]
@@ -176,6 +182,7 @@ let package = Package(
         layer(
             "Lab/HuddleBench",
             [
+                "HuddleMeasurement",
                 "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
                 "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
                 "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
@@ -196,7 +203,7 @@ let package = Package(
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
                 "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshContent", "CBuildInfo",
-                "MeshScenarios",
+                "HuddleMeasurement", "MeshScenarios",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -311,6 +318,7 @@ let package = Package(
             "CommandTests",
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
+                "HuddleMeasurement",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
             ],

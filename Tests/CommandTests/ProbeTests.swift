@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import HuddleControl
+@testable import HuddleMeasurement
 
 @Suite("huddle ping and perf report true figures")
 struct ProbeTests {

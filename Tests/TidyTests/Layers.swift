@@ -56,15 +56,21 @@ enum Layers {
             "MeshMessaging", "MeshTimeline", "MeshWire",
         ],
         "HuddleConsole": ["Huddle", "MeshWire"],
+        "HuddleMeasurement": [
+            "Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire",
+        ],
         "HuddleControl": [
+            "HuddleMeasurement",
             "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
             "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
         ],
         "HuddleLab": [
+            "HuddleMeasurement",
             "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine", "MeshFaults",
             "MeshNet", "MeshWire",
         ],
         "HuddleBench": [
+            "HuddleMeasurement",
             "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
             "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
             "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
@@ -74,7 +80,7 @@ enum Layers {
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
             "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "CBuildInfo",
-            "MeshScenarios",
+            "HuddleMeasurement", "MeshScenarios",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],

@@ -10,11 +10,6 @@ extension ControlFailure {
         exit: 2
     )
 
-    /// A malformed request.
-    static func request(_ message: String) -> ControlFailure {
-        ControlFailure("request", message, exit: 2)
-    }
-
     /// Converts any error that a request handler throws.
     init(describing error: any Error) {
         switch error {

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleMeasurement
 import MeshCrypto
 import MeshFaults
 import MeshNet

@@ -1,4 +1,5 @@
 package import Huddle
+import HuddleMeasurement
 import MeshNet
 import MeshWire
 

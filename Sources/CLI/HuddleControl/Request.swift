@@ -1,5 +1,6 @@
 import FoundationEssentials
 package import Huddle
+package import HuddleMeasurement
 
 /// A request on the control socket: `op` selects the case, and the labels are the other keys.
 ///

@@ -4,6 +4,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleLab
+import HuddleMeasurement
 import MeshNet
 import MeshWire
 

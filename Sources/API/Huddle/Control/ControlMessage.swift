@@ -50,3 +50,10 @@ package struct ControlFailure: Error, Codable, Hashable, Sendable {
         details = try fields.decodeIfPresent(JSON.self, forKey: .details)
     }
 }
+
+extension ControlFailure {
+    /// A malformed request.
+    package static func request(_ message: String) -> ControlFailure {
+        ControlFailure("request", message, exit: 2)
+    }
+}

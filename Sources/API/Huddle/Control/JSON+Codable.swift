@@ -1,3 +1,5 @@
+import FoundationEssentials
+
 /// A JSON value as a program's own type encodes itself that has these fields.
 ///
 /// A whole number is an integer, any other one a `Double`; `null` is nil.
@@ -60,5 +62,17 @@ extension JSON: Codable {
         }
 
         init?(intValue: Int) { nil }
+    }
+}
+
+extension JSON {
+    /// An object's text after the opening brace, unless it is empty or has characters to escape.
+    package static func plainFields(of body: any Encodable) -> String? {
+        let encoder: JSONEncoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        guard let data = try? encoder.encode(body), data.starts(with: "{\"".utf8),
+            data.allSatisfy({ $0 < 0x7f && $0 != UInt8(ascii: "\\") })
+        else { return nil }
+        return String(decoding: data.dropFirst(), as: UTF8.self)
     }
 }

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleLab
+import HuddleMeasurement
 
 /// What `huddle ping` and `huddle perf` share: the request, and the choice of output.
 struct Measurement {

@@ -1,6 +1,7 @@
 import Huddle
 import HuddleConsole
 import HuddleControl
+import HuddleMeasurement
 
 /// `huddle perf`: goodput of the reliable lane, and latency under that load.
 enum PerfCommand {

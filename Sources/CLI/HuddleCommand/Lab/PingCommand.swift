@@ -1,6 +1,7 @@
 import Huddle
 import HuddleConsole
 import HuddleControl
+import HuddleMeasurement
 import MeshFaults
 import MeshWire
 

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleLab
+import HuddleMeasurement
 import MeshFaults
 import MeshNet
 import MeshWire

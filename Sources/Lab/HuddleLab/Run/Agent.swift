@@ -1,6 +1,7 @@
 import Foundation
 import Huddle
 import HuddleControl
+import HuddleMeasurement
 import MeshEngine
 import MeshFaults
 import MeshNet
@@ -242,7 +243,7 @@ actor Agent {
     private func reportState() async {
         var numbers: [String: Int] = [:]
         for (key, value) in await session?.values.all ?? [] {
-            numbers[key] = Traffic.number(in: value.bytes)
+            numbers[key] = NumberedPayload.number(in: value.bytes)
         }
         let conflicts: [String] = await node.room?.conflicts.map(\.key) ?? []
         await emit(

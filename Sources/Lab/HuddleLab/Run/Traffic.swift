@@ -1,4 +1,5 @@
 import Huddle
+import HuddleMeasurement
 import MeshNet
 import MeshWire
 
@@ -31,11 +32,6 @@ actor Traffic {
         (self.clock, self.output) = (clock, output)
     }
 
-    static func number(in payload: [UInt8]) -> Int? {
-        var reader: ByteReader = ByteReader(payload.raw)
-        return (try? reader.read(UInt32.self)).map { Int($0) }
-    }
-
     func start() {
         for (index, workload) in plan.workloads.enumerated() {
             let isSender: Bool = workload.senders.contains(plan.index)
@@ -61,11 +57,7 @@ actor Traffic {
     }
 
     private func payload(_ number: Int, of workload: Workload) -> [UInt8] {
-        var writer: ByteWriter = ByteWriter(capacity: 4)
-        writer.write(UInt32(truncatingIfNeeded: number))
-        let filler: UInt8 = UInt8(truncatingIfNeeded: number)
-        return writer.bytes
-            + [UInt8](repeating: filler, count: max(workload.size(of: number) - 4, 0))
+        NumberedPayload.make(number: number, size: workload.size(of: number))
     }
 
     private func generate(_ index: Int, to receiver: Int?) async {
@@ -146,12 +138,16 @@ actor Traffic {
         let mode: DeliveryMode = workload.lane == .fast ? .unreliable : .reliable
         for await message in await session.messages(on: channel, mode: mode) {
             guard let sender = identities.firstIndex(of: message.sender.node),
-                let number = Self.number(in: message.payload)
+                let number = NumberedPayload.number(in: message.payload)
             else { continue }
             if workload.kind == .echo, !channel.hasSuffix("reply") {
                 _ = await send(message.payload, on: channel + ".reply", to: sender, workload)
             } else {
-                let isIntact: Bool = message.payload == payload(number, of: workload)
+                let isIntact: Bool = NumberedPayload.isIntact(
+                    message.payload,
+                    number: number,
+                    size: workload.size(of: number)
+                )
                 emit(.received(workload: index, number: number, from: sender, isIntact: isIntact))
             }
         }

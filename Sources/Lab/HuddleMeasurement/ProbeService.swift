@@ -1,11 +1,11 @@
-import Huddle
+package import Huddle
 import MeshEngine
 import MeshNet
 import MeshTransport
 import MeshWire
 
 /// Answers the probes of other members, and passes replies to the measurements of this node.
-actor ProbeService {
+package actor ProbeService {
     /// Bulk data for a peer stops this long after its last request, so it cannot outlive a client.
     private static let lease: Duration = .seconds(3)
 
@@ -18,17 +18,17 @@ actor ProbeService {
     /// The directions in which this node is measuring goodput.
     private var measuredLoads: [NodeID: Set<ProbePlan.Load>] = [:]
 
-    nonisolated var unownedExecutor: UnownedSerialExecutor {
+    package nonisolated var unownedExecutor: UnownedSerialExecutor {
         unsafe loop.asUnownedSerialExecutor()
     }
 
-    init(node: Node) {
+    package init(node: Node) {
         self.node = node
         loop = node.loop
     }
 
     /// Serves each room that the node enters, until the task is cancelled.
-    func run() async {
+    package func run() async {
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
         await serveRoom()
         for await _ in updates { await serveRoom() }
@@ -68,7 +68,7 @@ actor ProbeService {
     }
 
     /// Measures the link to `peer`, and passes each sample to `report` on the node's thread.
-    func measure(
+    package func measure(
         _ plan: ProbePlan,
         peer: Participant,
         in session: Session,
