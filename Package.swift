@@ -404,6 +404,32 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
     }
 }
 
+// Optimizing takes three quarters of a module's build time. These parts of the command neither
+// handle packets nor contain a benchmark or its baseline, so release builds leave them unoptimized.
+var unoptimized: Set<String> = [
+    "HuddleCommand", "HuddleControl", "HuddleDesktop", "HuddleLab", "HuddleWeb", "MeshScenarios",
+]
+
+// HUDDLE_OPTIMIZE=command shortens the build of the executable, as the scripts in Tools make it.
+if Context.environment["HUDDLE_OPTIMIZE"] == "command" {
+    // The command links these libraries, but hardly uses them.
+    unoptimized.formUnion(["Combine", "CoreTransferable"])
+    // SwiftPM starts ready modules in reverse alphabetical order, so the longest chain would start
+    // last and end on one core. Other modules therefore wait, and are built beside that chain.
+    let waiting: [String: [String]] = [
+        "MeshConsensus": ["MeshContent", "MeshPlayback", "MessageCoding"],
+        "MeshSession": ["Combine", "CoreTransferable", "MeshFaults", "MeshNet"],
+        "GroupActivities": ["HuddleMedia"],
+        "HuddleLab": ["HuddleSQLite"],
+    ]
+    for target in package.targets {
+        for (first, later) in waiting where later.contains(target.name) {
+            target.dependencies.append(.byName(name: first))
+        }
+    }
+}
+add(.unsafeFlags(["-Onone"], .when(configuration: .release))) { unoptimized.contains($0.name) }
+
 // HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where
 // tests and simulations spend their time. The messaging invariants stay asserted.
 if Context.environment["HUDDLE_OPTIMIZE"] == "core" {

@@ -199,9 +199,11 @@ build_product() {
     for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
         flags+=(-Xlinker "-l$library")
     done
-    [ -x ".build/release/$1" ] || say "huddle: the first build takes five to ten minutes on two cores"
+    # Line tables are enough for backtraces and profiles, and take less time than full debug information.
+    flags+=(-debug-info-format none -Xswiftc -gline-tables-only)
+    [ -x ".build/release/$1" ] || say "huddle: the first build takes about six minutes on two cores"
     HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
-        swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
+        HUDDLE_OPTIMIZE=command swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
 }
 
 # On a terminal, shows the latest line of a phase's output beside its name.
