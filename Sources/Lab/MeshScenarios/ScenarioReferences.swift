@@ -67,7 +67,8 @@ struct ScenarioReferences {
             try checkSession(ofKey: key, mayBeUnknown: mayFail)
         case .startSession(_, _, _, _, let demands): try check(demands)
         case .joinSession(let name), .leaveSession(let name), .endSession(let name, _),
-            .send(let name, _), .requestState(let name, _), .takeLead(let name), .giveLead(let name, _):
+            .send(let name, _), .requestState(let name, _), .takeLead(let name),
+            .giveLead(let name, _):
             if !mayFail { try check(session: name) }
         case .create, .join, .leave, .kick, .adoptPrimary: break
         }

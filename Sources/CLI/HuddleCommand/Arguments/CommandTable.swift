@@ -401,7 +401,7 @@ let commandTable: [CommandSpecification] = [
         examples: ["huddle remove bob"],
         operandCount: 0...13,
         options: [
-            .flag("--unlisted", "in a room that began without a roster, shut out keys that are not listed"),
+            .flag("--unlisted", "in a room from before rosters, shut out keys that are not listed"),
             jsonOption,
         ],
         body: RemoveCommand.run
