@@ -384,7 +384,7 @@ let commandTable: [CommandSpecification] = [
             "Use this when the missing members will not return, and this side is not "
                 + "primary or is suspended for lack of a majority. If they do return, the sides "
                 + "merge and theirs takes precedence; 'huddle values conflicts' lists the "
-                + "conflicts."
+                + "conflicts. Exits with status 4 if this side is not primary after 12 s."
         ],
         options: [jsonOption],
         body: AdoptCommand.run
@@ -458,7 +458,8 @@ let commandTable: [CommandSpecification] = [
             "Prints each reply, then percentiles, jitter and loss. Times count from when a "
                 + "probe was due, so a stall shows in every probe that it delays. A probe is lost "
                 + "after 3 s on the fast lane and 30 s on the reliable lane. PEER must run 'huddle "
-                + "up'. Exits with status 4 if there is no reply."
+                + "up'. Probes that a sender drops are counted apart from loss. Exits with status 4 "
+                + "if there is no reply."
         ],
         examples: ["huddle ping bob --lane fast --count 500 --interval 10ms"],
         operandCount: 1...1,
@@ -478,7 +479,8 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "Fills the link with reliable messages. For each second and in total, prints what "
                 + "the receiver read, what the sender retransmitted, and the round-trip time of "
-                + "small messages on another channel. PEER must run 'huddle up'."
+                + "small messages on another channel. PEER must run 'huddle up'. Only one run at a "
+                + "time can fill a link in one direction."
         ],
         examples: ["huddle perf bob --seconds 5 --reverse"],
         operandCount: 1...1,
