@@ -15,7 +15,8 @@ extension ScenarioRun {
         let limit: Instant = max(world.time, acted + within)
         if let deadline = deadlines.missedDeadline(of: statement, at: world.time) {
             throw failure(
-                "it did not hold by \(Self.text(deadline)), while an earlier expectation was waiting"
+                "it did not hold by \(Self.text(deadline)); `within` counts from the last action, "
+                    + "so raise it, or remove it to check right after the previous `expect`"
             )
         }
         for case .answer(let label, .unanswered(let time)) in facts {
