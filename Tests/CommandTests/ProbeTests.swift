@@ -52,7 +52,7 @@ struct ProbeTests {
             let ping = try begin("ping ada --count 600 --interval 100ms", in: ben)
             try ben.shell("huddle leave")
             let outcome = ping.finish()
-            #expect(outcome.code == 4 && outcome.errors.contains("no longer in this node's room"))
+            #expect(outcome.code == 1 && outcome.errors.contains("left the room"), "\(outcome)")
         }
     }
 

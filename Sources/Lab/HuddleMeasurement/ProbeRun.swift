@@ -122,9 +122,10 @@ final class ProbeRun {
         if plan.lane == .fast { drops.updateLocal(service.status(of: peer.node).fast) }
         let node: NodeID = peer.node
         guard let current = await session.participants.last(where: { $0.node == node }) else {
-            // A peer that has stopped may return, unless this node has left the room as well.
+            // A peer that has stopped may return. If this node has left the room, the caller says so.
             if await session.localParticipant?.participantID == ownID { return }
-            if await service.node.members.contains(where: { $0.node == node }) { return }
+            let members: [Member] = await service.node.members
+            if members.isEmpty || members.contains(where: { $0.node == node }) { return }
             throw interruption("is no longer in this node's room")
         }
         guard current.participantID != peer.participantID else { return }
