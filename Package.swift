@@ -407,7 +407,7 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
 // Optimizing takes three quarters of a module's build time. These parts of the command neither
 // handle packets nor contain a benchmark or its baseline, so release builds leave them unoptimized.
 var unoptimized: Set<String> = [
-    "HuddleCommand", "HuddleControl", "HuddleDesktop", "HuddleLab", "HuddleWeb", "MeshScenarios",
+    "HuddleCommand", "HuddleDesktop", "HuddleLab", "HuddleWeb", "MeshScenarios",
 ]
 
 // HUDDLE_OPTIMIZE=command shortens the build of the executable, as the scripts in Tools make it.

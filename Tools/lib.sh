@@ -201,7 +201,7 @@ build_product() {
     done
     # Line tables are enough for backtraces and profiles, and take less time than full debug information.
     flags+=(-debug-info-format none -Xswiftc -gline-tables-only)
-    [ -x ".build/release/$1" ] || say "huddle: the first build takes about six minutes on two cores"
+    [ -x ".build/release/$1" ] || say "huddle: the first build takes five to ten minutes on two cores"
     HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
         HUDDLE_OPTIMIZE=command swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
 }
