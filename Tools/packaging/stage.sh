@@ -13,8 +13,9 @@ stage() {
     "$executable" help --format fish | put fish/vendor_completions.d/huddle.fish
     unit=$(<Tools/packaging/huddle.service)
     printf '%s\n' "${unit/@PROGRAM@/"$program"}" | put systemd/user/huddle.service
-    put huddle/firewall/huddle <Tools/packaging/huddle.ufw
-    put huddle/firewall/huddle.xml <Tools/packaging/huddle.firewalld.xml
+    # Not share/huddle: below ~/.local that is the private folder of the identity key.
+    put doc/huddle/firewall/huddle <Tools/packaging/huddle.ufw
+    put doc/huddle/firewall/huddle.xml <Tools/packaging/huddle.firewalld.xml
     install -D -m 644 -t "$folder/share/doc/huddle" Sources/API/Huddle/Huddle.docc/*.{md,png}
     # The executable contains the Swift runtime.
     license=$(dirname "$(readlink -f "$(command -v swift)")")/../share/swift/LICENSE.txt
