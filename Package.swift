@@ -407,20 +407,21 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
 // Optimizing takes three quarters of a module's build time. These parts of the command neither
 // handle packets nor contain a benchmark or its baseline, so release builds leave them unoptimized.
 var unoptimized: Set<String> = [
-    "HuddleCommand", "HuddleDesktop", "HuddleLab", "HuddleWeb", "MeshScenarios",
+    "HuddleCommand", "HuddleConsole", "HuddleDesktop", "HuddleLab", "HuddleWeb", "MeshScenarios",
 ]
 
 // HUDDLE_OPTIMIZE=command shortens the build of the executable, as the scripts in Tools make it.
 if Context.environment["HUDDLE_OPTIMIZE"] == "command" {
-    // The command links these libraries, but hardly uses them.
-    unoptimized.formUnion(["Combine", "CoreTransferable"])
+    // The command hardly uses the first two libraries, and the third only waits for mpv.
+    unoptimized.formUnion(["Combine", "CoreTransferable", "HuddleMedia"])
     // SwiftPM starts ready modules in reverse alphabetical order, so the longest chain would start
     // last and end on one core. Other modules therefore wait, and are built beside that chain.
     let waiting: [String: [String]] = [
         "MeshConsensus": ["MeshContent", "MeshPlayback", "MessageCoding"],
-        "MeshSession": ["Combine", "CoreTransferable", "MeshFaults", "MeshNet"],
-        "GroupActivities": ["HuddleMedia"],
-        "HuddleLab": ["HuddleSQLite"],
+        "MeshSession": ["MeshFaults"],
+        "MeshMessaging": ["Combine", "CoreTransferable", "MeshNet"],
+        "GroupActivities": ["HuddleConsole", "HuddleMedia", "HuddleTesting"],
+        "HuddleLab": ["HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshScenarios"],
     ]
     for target in package.targets {
         for (first, later) in waiting where later.contains(target.name) {

@@ -202,7 +202,10 @@ build_product() {
     # Line tables are enough for backtraces and profiles, and take less time than full debug information.
     flags+=(-debug-info-format none -Xswiftc -gline-tables-only)
     [ -x ".build/release/$1" ] || say "huddle: the first build takes five to ten minutes on two cores"
-    HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
+    # The compiler allocates many small objects; huge pages and larger free lists make that cheaper.
+    local malloc=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096:glibc.malloc.top_pad=67108864
+    GLIBC_TUNABLES=${GLIBC_TUNABLES:-$malloc} \
+        HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
         HUDDLE_OPTIMIZE=command swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
 }
 
