@@ -32,6 +32,7 @@ struct RegressionSeedTests {
             ("a pause hides that a connection has become idle", .engine, 34_412_090),
             ("a member vetoes an adoption for a leader that has left", .engine, 34_413_827),
             ("a node joins, leaves and joins a session in one step", .engine, 314_477_403),
+            ("a restarted member learns the log of a forced view", .engine, 1_014_265_370),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

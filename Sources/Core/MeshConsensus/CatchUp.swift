@@ -207,7 +207,11 @@ extension ConsensusCore {
         }
     }
 
-    mutating func receiveEntries(_ entries: Message.Append, _ process: ProcessID) {
+    mutating func receiveEntries(
+        _ entries: Message.Append,
+        _ header: MessageHeader,
+        _ process: ProcessID
+    ) {
         if takeFlush(entries, process) { return }
         guard let running = catchUp, running.source == process else { return }
         if running.staged == nil, running.target != nil { stageMain(entries) }
@@ -230,6 +234,7 @@ extension ConsensusCore {
             where log.hash(at: entry.position.index) != entry.hash {
                 let index = entry.position.index
                 if index <= log.head, index > commit {
+                    guard mayOverwriteLog(header) else { return declineCatchUp(header) }
                     log.truncate(after: index - 1)
                     view = newestView(of: log) ?? replica.view
                 }
@@ -245,6 +250,20 @@ extension ConsensusCore {
             catchUp?.progressAt = now
             fetchMore()
         }
+    }
+
+    /// Whether a learner may replace its own entries with those of a message's sender.
+    ///
+    /// An entry may be committed without this process knowing it. Only an unforced view that is at
+    /// least as new as the learner's is sure to contain such entries.
+    private func mayOverwriteLog(_ source: MessageHeader) -> Bool {
+        guard policy.isMajority, role != .joining, let view, !view.forced else { return true }
+        return source.flags & MessageHeader.forced == 0 && source.epoch >= view.epoch
+    }
+
+    /// Keeps the local log. A forced source is merged later; an outdated one has to catch up itself.
+    private mutating func declineCatchUp(_ source: MessageHeader) {
+        if source.flags & MessageHeader.forced != 0 { standApart() } else { catchUp = nil }
     }
 
     /// The line that I follow has this view: what I attempted below it is past, and would cut it off.
@@ -329,7 +348,11 @@ extension ConsensusCore {
         )
     }
 
-    mutating func receiveChunk(_ chunk: Message.Chunk, _ process: ProcessID) {
+    mutating func receiveChunk(
+        _ chunk: Message.Chunk,
+        _ header: MessageHeader,
+        _ process: ProcessID
+    ) {
         guard let running = catchUp, running.source == process,
             case .chunks(let manifest, var chunks) = running.phase,
             chunk.position == manifest.position, Int(chunk.index) < chunks.count,
@@ -342,13 +365,17 @@ extension ConsensusCore {
         chunks[Int(chunk.index)] = chunk.bytes
         catchUp.set(\.phase, to: .chunks(manifest, chunks))
         guard let next = chunks.firstIndex(where: { $0 == nil }) else {
-            return restore(manifest, chunks.flatMap { $0 ?? [] })
+            return restore(manifest, chunks.flatMap { $0 ?? [] }, from: header)
         }
         // The window of eight moves on when all of it came, in whatever order.
         if next % 8 == 0, Int(chunk.index) >= next - 8 { requestChunks() }
     }
 
-    private mutating func restore(_ manifest: Message.Manifest, _ bytes: [UInt8]) {
+    private mutating func restore(
+        _ manifest: Message.Manifest,
+        _ bytes: [UInt8],
+        from source: MessageHeader
+    ) {
         let restored: Replica
         do {
             guard digest(bytes) == manifest.digest else { throw WireError.invalid(at: 0) }
@@ -375,6 +402,10 @@ extension ConsensusCore {
                 return
             }
             guard role == .joining || continuesMine(restored) else { return standApart() }
+            let history = Lineage(views: restored.lineage, head: restored.applied.index)
+            guard mayOverwriteLog(source) || history.covers(self.log.headPosition) else {
+                return declineCatchUp(source)
+            }
             recovery?.protected = .zero
             self.log = log
             replica = restored

@@ -53,9 +53,10 @@ extension ConsensusCore {
         flags: UInt16 = 0
     ) -> [UInt8] {
         let delay: Double = (writer?.delay(now: now) ?? .zero) / MessageHeader.diskDelayUnit
+        let forced: UInt16 = view?.forced == true ? MessageHeader.forced : 0
         return message.encoded(
             MessageHeader(
-                flags: flags | UInt16(delay) << 8,
+                flags: flags | forced | UInt16(delay) << 8,
                 sender: me.tag,
                 receiver: process.tag,
                 epoch: epoch ?? view?.epoch ?? .zero,
@@ -141,10 +142,10 @@ extension ConsensusCore {
             return receiveInstalled(head, hash, header.epoch, process)
         case .join(let join): return receiveJoin(join, process)
         case .offer(let offer): return receiveOffer(offer, process)
-        case .chunk(let chunk): return receiveChunk(chunk, process)
+        case .chunk(let chunk): return receiveChunk(chunk, header, process)
         case .chunkRequest(let request): return receiveChunkRequest(request, process)
         case .fetch(let from, let hash): return receiveFetch(from, hash, process)
-        case .entries(let entries): return receiveEntries(entries, process)
+        case .entries(let entries): return receiveEntries(entries, header, process)
         case .propose(let floor, let command):
             return receivePropose(floor, command, header, process)
         case .reply(let reply): return receiveReply(reply)

@@ -237,9 +237,7 @@ extension Message {
         let version: UInt8 = try reader.read()
         guard version == 1 else { throw .unknownType(version, at: 1) }
         let flags: UInt16 = try reader.read()
-        guard flags & ~(0xff00 | MessageHeader.forwarded | MessageHeader.elided) == 0 else {
-            throw .reserved(at: 2)
-        }
+        guard flags & ~MessageHeader.known == 0 else { throw .reserved(at: 2) }
         let sender: UInt64 = try reader.read()
         let receiver: UInt64 = try reader.read()
         let epoch = try reader.readEpoch()

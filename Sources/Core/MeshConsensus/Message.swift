@@ -21,6 +21,10 @@ struct MessageHeader: Hashable, Sendable {
     static let forwarded: UInt16 = 1
     /// An APPEND omits the payloads of the receiver's own commands.
     static let elided: UInt16 = 2
+    /// The sender's view is forced, so its log may lack entries that a majority has committed.
+    static let forced: UInt16 = 4
+    /// All flags that this version defines.
+    static let known: UInt16 = 0xff00 | forwarded | elided | forced
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
 }

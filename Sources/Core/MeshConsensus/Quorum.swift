@@ -201,7 +201,7 @@ extension ConsensusCore {
 
     /// Follows a later view of the one line that goes on without me, and asks to be taken in again.
     ///
-    /// Nothing is lost: what of my log is not in that line was never committed.
+    /// The view may turn out to be forced; the learner then keeps its log, and the branches merge.
     mutating func rejoin(via process: ProcessID) {
         guard departure == nil, role != .left, process.tag != me.tag else { return }
         leaderHasQuorum = false
