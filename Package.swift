@@ -404,10 +404,11 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
     }
 }
 
-// Optimizing takes three quarters of a module's build time. These parts of the command neither
+// Optimizing takes two thirds of a module's build time. These parts of the command neither
 // handle packets nor contain a benchmark or its baseline, so release builds leave them unoptimized.
 var unoptimized: Set<String> = [
-    "HuddleCommand", "HuddleConsole", "HuddleDesktop", "HuddleLab", "HuddleWeb", "MeshScenarios",
+    "HuddleCommand", "HuddleConsole", "HuddleControl", "HuddleDesktop", "HuddleLab", "HuddleWeb",
+    "MeshScenarios",
 ]
 
 // HUDDLE_OPTIMIZE=command shortens the build of the executable, as the scripts in Tools make it.
@@ -415,19 +416,18 @@ if Context.environment["HUDDLE_OPTIMIZE"] == "command" {
     // The command hardly uses the first two libraries, and the third only waits for mpv.
     unoptimized.formUnion(["Combine", "CoreTransferable", "HuddleMedia"])
     // SwiftPM starts ready modules in reverse alphabetical order, so the longest chain would start
-    // last and end on one core. Other modules therefore wait, and are built beside that chain.
-    let waiting: [String: [String]] = [
-        "MeshConsensus": ["MeshContent", "MeshPlayback", "MessageCoding"],
-        "MeshSession": ["MeshFaults"],
-        "MeshMessaging": ["Combine", "CoreTransferable", "MeshNet"],
-        "GroupActivities": ["HuddleConsole", "HuddleMedia", "HuddleTesting"],
-        "HuddleLab": ["HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshScenarios"],
+    // last and end on one core. The modules of each list wait for each other, and so take one core.
+    let sequences: [[String]] = [
+        [
+            "MeshTransport", "MeshPlayback", "MeshContent", "MeshFaults", "MeshStore", "MeshNet",
+            "MessageCoding", "CoreTransferable", "Combine",
+        ],
+        ["HuddleLab", "HuddleWeb", "HuddleDesktop", "HuddleSQLite", "MeshScenarios"],
     ]
-    for target in package.targets {
-        for (first, later) in waiting where later.contains(target.name) {
-            target.dependencies.append(.byName(name: first))
-        }
+    for (first, second) in sequences.flatMap({ zip($0, $0.dropFirst()) }) {
+        package.targets.first { $0.name == second }?.dependencies.append(.byName(name: first))
     }
+    add(.unsafeFlags(["-Osize"], .when(configuration: .release))) { $0.name == "MeshSimulator" }
 }
 add(.unsafeFlags(["-Onone"], .when(configuration: .release))) { unoptimized.contains($0.name) }
 

@@ -54,10 +54,10 @@ extension ControlServer {
         // Who is away seldom comes back while somebody waits for the prompt.
         let present: [NodeID] = await node.members.filter(\.isPresent).map(\.node)
         let areAllPresent: Bool = others.allSatisfy { $0.isPresent && present.contains($0.node) }
-        let patience: Duration = areAllPresent ? .seconds(30) : .seconds(5)
+        let deadline: Duration = areAllPresent ? .seconds(30) : .seconds(5)
         var missed: Set<ParticipantID> = []
         do {
-            try await session.send(line.payload, on: ChatRoom.channel, deadline: patience)
+            try await session.send(line.payload, on: ChatRoom.channel, deadline: deadline)
         } catch {
             switch error {
             case .notDelivered(let failures): missed = Set(failures.keys)

@@ -116,6 +116,10 @@ package enum Request: Codable, Sendable {
     /// Decodes a line, given its parsed form.
     init(line: [UInt8], json: JSON) throws {
         let op: String = json["op"]?.text ?? ""
+        if let request = Self(plainValueRequest: json, op: op) {
+            self = request
+            return
+        }
         guard CodingKeys(rawValue: op) != nil else {
             throw ControlFailure.request(
                 op.isEmpty ? "the request has no 'op'" : "unknown op '\(op)'"
@@ -148,6 +152,26 @@ package enum Request: Codable, Sendable {
             // Codable hides repeated keys, and the difference between `null` and no payload.
             let payload: JSON? = try JSON(parsing: line, uniqueKeys: true)["payload"]
             self = .startActivity(activity: activity, title: title, payload: payload)
+        }
+    }
+
+    /// Reads an unconditional read or write of a value, which scripts send at high rates.
+    ///
+    /// It skips `JSONDecoder`, and returns `nil` for anything that needs its checks.
+    private init?(plainValueRequest json: JSON, op: String) {
+        guard let key = json["key"]?.text, let members = json.members else { return nil }
+        let session: String? = json["session"]?.text
+        let common: Int = 2 + (session == nil ? 0 : 1) + (json["id"] == .none ? 0 : 1)
+        if op == "values.set", let value = json["value"]?.text, members.count == common + 1 {
+            self = .setValue(key: key, value: value, session: session)
+        } else if op == "values.get", members.count == common {
+            self = .getValue(key: key, session: session)
+        } else if op == "values.get", case .bool(let local)? = json["local"],
+            members.count == common + 1
+        {
+            self = .getValue(key: key, session: session, local: local)
+        } else {
+            return nil
         }
     }
 }
