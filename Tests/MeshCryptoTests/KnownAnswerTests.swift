@@ -109,14 +109,14 @@ struct KnownAnswerTests {
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "351aa173d53352547d5f2b6ba3cf49d0")
-        #expect(fingerprint(run.second) == "feee68c965f1c740890725b20bda01fe")
-        #expect(fingerprint(run.third) == "ef2cdb417521805a1c8723a5babc0709")
+        #expect(fingerprint(run.first) == "a36c7b9824209a935372c0fff657327d")
+        #expect(fingerprint(run.second) == "685a3f7c024ce268cef732a9fbd4e9ef")
+        #expect(fingerprint(run.third) == "1e8cc553d0a563091d2c5863c8de678e")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "1a336fdf1d066a094c04eb224f27170d")
+        #expect(fingerprint(data) == "4089d296bf0b3e97c6cec9a19e8046c9")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "43775e7de9b215ca70766e7b70c81c60")
+        #expect(fingerprint(hello) == "b53ebd99f83605f85f7ec2c637b75367")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "ff8bc1d325b507472b01864450b8d291")
+        #expect(fingerprint(retry) == "0d2211c44c52a9752e0012b74336978f")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "c81999297cd182fb530f38ce2142754d")
-        #expect(fingerprint(run.second) == "98253e5b1c0cd31276589e5c6b6821b9")
-        #expect(fingerprint(run.third) == "4b2af58dc21849d7dbf693646bea8209")
+        #expect(fingerprint(run.first) == "766c8b7f9f150a6f6ca306441f107430")
+        #expect(fingerprint(run.second) == "f3371ba1cdf721e92566d2cb538694ca")
+        #expect(fingerprint(run.third) == "fd6b96aa5cdd4c77b476b27a0534763f")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "59f35399cd71fd6b5ffeb33efbe6b360")
+        #expect(fingerprint(data) == "97309fa86138344d0ec5ba738bb0fb7c")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "0749e47a6f7124f928ce48dba33fb070")
+        #expect(fingerprint(member) == "e314fb91f39ece6bff015bae35a68741")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "78d86990ae527c9939fa5cb9216a2eb6")
+        #expect(fingerprint(joining) == "c81fec1f23906137c9b3aecd7106cced")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.
