@@ -139,6 +139,7 @@ extension Connection {
         guard incoming[index].isOpen, incoming[index].final == incoming[index].next else { return }
         let number = incoming[index].number
         events.append(.channelClosed(number))
+        counters.fastStale += fastReassembly.removeAll(of: number)
         heldSlots -= incoming[index].slots.count
         incoming.remove(at: index)
         _ = closedIncoming.insert(number)

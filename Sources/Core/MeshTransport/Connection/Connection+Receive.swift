@@ -25,6 +25,7 @@ extension Connection {
         guard !spaces[space].received.contains(number) else { return }
         var elicits = false
         var atOnce = false
+        var isRefused: Bool = false
         var reader = ByteReader(content)
         while reader.remaining > 0 {
             do {
@@ -44,7 +45,11 @@ extension Connection {
                     let bytes = try FastHeader.read(&reader, header: &header)
                     elicits = true
                     atOnce = atOnce || header.acknowledgesAtOnce
-                    try receive(header, bytes, now: now)
+                    if header.isLatest, !hasRoom(forLatest: header, bytes: bytes.byteCount) {
+                        isRefused = true
+                    } else {
+                        try receive(header, bytes, now: now)
+                    }
                 case Frame.Kind.acknowledgment:
                     try acknowledgment.read(&reader, hasCongestion: false)
                     try receiveAcknowledgment(
@@ -67,6 +72,8 @@ extension Connection {
             }
             guard life == .open else { return }
         }
+        // Without an acknowledgment the sender repeats the packet's frames.
+        guard !isRefused else { return }
         spaces[space].note(
             number,
             elicits: elicits,
@@ -172,6 +179,16 @@ extension Connection {
 
     // MARK: Fast
 
+    /// Whether a frame of a `latest` value can be kept until the value is delivered.
+    private func hasRoom(forLatest header: FastHeader, bytes: Int) -> Bool {
+        if heldFast.count >= FastReassembly.countMaximum, !closedIncoming.contains(header.channel),
+            incoming.index(of: header.channel).map({ incoming[$0].isOpen }) != true
+        {
+            return false
+        }
+        return header.fragment == nil || fastReassembly.hasRoom(for: header, bytes: bytes)
+    }
+
     private mutating func receive(
         _ header: FastHeader,
         _ bytes: RawSpan,
@@ -203,6 +220,7 @@ extension Connection {
             counters.fastStale += 1
             return
         }
+        counters.fastStale += fastReassembly.removeSuperseded(by: header)
         let message = ReceivedMessage(
             bytes: whole,
             channel: header.channel,
@@ -215,8 +233,9 @@ extension Connection {
         guard incoming[index].isOpen else {
             // It overtook its CHANNEL_OPEN.
             if heldFast.count >= FastReassembly.countMaximum {
-                heldFast.removeFirst()
                 counters.fastStale += 1
+                guard let oldest = heldFast.firstIndex(where: { !$0.isLatest }) else { return }
+                heldFast.remove(at: oldest)
             }
             heldFast.append(message)
             return

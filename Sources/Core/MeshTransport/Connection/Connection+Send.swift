@@ -42,6 +42,13 @@ extension Connection {
         finishClosing(index)
     }
 
+    /// Whether the peer knows the channel and has its `latest` values, so that closing it loses nothing.
+    func isSettled(_ number: ChannelNumber) -> Bool {
+        guard let index = outgoing.index(of: number) else { return true }
+        return outgoing[index].isOpenAcknowledged && outgoing[index].latest.isEmpty
+            && outgoing[index].unsent.isEmpty && outgoing[index].sent.isEmpty
+    }
+
     /// Sends CHANNEL_CLOSE once every message has a sequence; forgets the channel at its end.
     mutating func finishClosing(_ index: Int) {
         guard outgoing[index].isClosing, outgoing[index].unsent.isEmpty else { return }

@@ -69,6 +69,11 @@ extension Endpoint {
         }
     }
 
+    /// Whether a channel can be closed without losing a message or a `latest` value.
+    package func isSettled(_ channel: ChannelNumber, to peer: NodeID) -> Bool {
+        connected(peer)?.connection.isSettled(channel) ?? true
+    }
+
     /// Closes a channel to a peer behind what was sent on it.
     package mutating func closeChannel(_ channel: ChannelNumber, to peer: NodeID, now: Instant) {
         connected(peer)?.connection.closeChannel(channel, now: now)
