@@ -142,7 +142,7 @@ let package = Package(
                 "MeshMessaging",
                 "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshTransport",
                 "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MeshCrypto",
-                "MeshTimeline", "MeshWire",
+                "MeshTimeline", "MeshWire", "MessageCoding",
             ]
         ),
         layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus"]),

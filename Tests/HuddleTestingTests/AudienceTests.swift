@@ -35,7 +35,7 @@ struct AudienceTests {
 
         func add(_ entry: JournalEntry) async throws -> Huddle.Attachment {
             try await participant.run { [sharing, node = participant.node] in
-                try await JournalOperations(session: sharing.session.id).submit(entry, on: node)
+                try await JournalOperations(session: sharing.session.key).submit(entry, on: node)
             }
         }
 

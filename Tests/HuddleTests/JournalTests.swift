@@ -200,7 +200,7 @@ struct JournalTests {
             size: 5,
             root: ContentID(words: (1, 2, 3, 4))
         )
-        _ = try await pair.anna.submit(.addAttachment(nobody), session: pair.mine.id)
+        _ = try await pair.anna.submit(.addAttachment(nobody), session: pair.mine.key)
         var sets = await pair.mine.journal.attachments.makeAsyncIterator()
         let entry = try #require(await sets.next()?.first)
         let load = pair.mine.journal.load(entry)
@@ -220,7 +220,7 @@ struct JournalTests {
             size: 5,
             root: added.content
         )
-        _ = try await pair.anna.submit(.addAttachment(liar), session: pair.mine.id)
+        _ = try await pair.anna.submit(.addAttachment(liar), session: pair.mine.key)
         var sets = await pair.yours.journal.attachments.makeAsyncIterator()
         var all: [Huddle.Attachment] = []
         while all.count < 2 { all = try #require(await sets.next()) }
@@ -247,7 +247,7 @@ struct JournalTests {
             size: 5,
             root: ContentID(words: (1, 2, 3, 4))
         )
-        _ = try await pair.anna.submit(.addAttachment(nobody), session: pair.mine.id)
+        _ = try await pair.anna.submit(.addAttachment(nobody), session: pair.mine.key)
         var sets = await pair.yours.journal.attachments.makeAsyncIterator()
         var all: [Huddle.Attachment] = []
         while all.count < 2 { all = try #require(await sets.next()) }

@@ -386,7 +386,7 @@ struct NodeTests {
         #expect("\(ValueError.conflict(current: nil))" == "no such value")
         let full = DeliveryFailure(.tooManyChannels(limit: 1022))
         #expect(full == .tooManyChannels(limit: 1022))
-        #expect("\(full)".contains("the limit of 1022 channels between two nodes"))
+        #expect("\(full)".contains("the limit of 1022 busy or unread channels"))
         await anna.stop()
     }
 

@@ -118,7 +118,7 @@ import Testing
         await #expect(throws: MessengerError.tooLarge(size: 1025, limit: 1024)) {
             try await session.notify(String(repeating: "a", count: 1025))
         }
-        try await anna.notices.post(.invitation(7, activity: "a.b"), "Film", on: anna)
+        try await anna.notices.post(.invitation(7, activity: "a.b"), "Film", in: hall, on: anna)
         var words: [String] = []
         for await notice in all {
             words.append("\(notice.who) \(notice.text)")
@@ -140,7 +140,12 @@ import Testing
         let flood = await room.notices()
         let begin = ContinuousClock.now
         for number in 0..<20 {
-            try await anna.notices.post(.invitation(7, activity: "a.b"), "\(number)", on: anna)
+            try await anna.notices.post(
+                .invitation(7, activity: "a.b"),
+                "\(number)",
+                in: hall,
+                on: anna
+            )
         }
         // Once the last one is delivered, all are.
         let last = OutboundMessage(
@@ -148,7 +153,7 @@ import Testing
             channel: Channel(kind: .notice),
             payloads: [NoticeBody(subject: .invitation(7, activity: "a.b"), text: "20").bytes]
         )
-        try await anna.send(last, until: .finished)
+        try await anna.send(last, in: hall.membership, until: .finished)
         let seconds = Int((ContinuousClock.now - begin) / .seconds(1))
         let dropped = Int(await ben.messageStatistics.refused)
         let shown = 21 - dropped

@@ -6,6 +6,16 @@ import Testing
 
 @testable import Huddle
 
+extension MembershipID {
+    fileprivate static let first = MembershipCounter().current
+}
+
+extension SendQueue {
+    fileprivate func postInAdvance(_ message: OutboundMessage) -> Bool {
+        postInAdvance(message, in: .first)
+    }
+}
+
 @Suite("Sends that nobody waits for")
 struct OutboxTests {
     private let session = SessionID(words: (1, 2))
@@ -13,7 +23,7 @@ struct OutboxTests {
 
     init() throws {
         queue = SendQueue(loop: try EventLoop())
-        queue.setOpen(session, true)
+        queue.open(SessionKey(id: session, membership: .first))
     }
 
     private func message(_ byte: UInt8, on channel: String = "x", bytes: Int = 1) -> OutboundMessage
@@ -28,7 +38,7 @@ struct OutboxTests {
     @Test("a closed queue takes nothing, and keeps what it has")
     func closes() {
         #expect(queue.postInAdvance(message(3)))
-        queue.setOpen(session, false)
+        queue.close(session)
         #expect(!queue.postInAdvance(message(4)))
         #expect(queue.take().map(\.message.payloads) == [[[3]]])
     }

@@ -157,12 +157,13 @@ struct LeavingAndLimitsTests {
         #expect(world.run { bulk() == 80 })
     }
 
-    @Test("out of channels is said as such, with the limit; a session's end gives them back")
+    @Test("channels with unread messages run out, with the limit; a session's end gives them back")
     func outOfChannels() throws {
         let world = try EngineWorld.room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
         let limit = Limits.channels - 3
         for number in 0..<limit + 5 {
+            world.pause("c\(number)", on: 1, true)
             send("c\(number)", in: session, as: RequestID(2000 + number), by: world)
         }
         let reports = { world.reports() }

@@ -152,6 +152,7 @@ enum Layers {
         "Sources/Core/MeshWire/InPlaceArray.swift",
         "Sources/Core/MeshWire/Queue.swift",
         "Sources/API/Huddle/Streams/Wakeup.swift",
+        "Sources/API/Huddle/Streams/TaskID.swift",
         "Sources/Core/MeshCrypto/SecretBytes.swift",
         "Sources/Core/MeshCrypto/Sodium.swift",
         "Sources/System/MeshNet/LinuxCalls.swift",

@@ -10,7 +10,12 @@ import MeshWire
 extension HuddleError {
     init(_ failure: AdmissionFailure) {
         let error = JoinError(failure)
-        self.init(error == .busy ? .alreadyInRoom : .system, error.description, hint: error.hint)
+        self.init(
+            error == .busy ? .alreadyInRoom : .system,
+            error.description,
+            hint: error.hint,
+            commandHint: error.commandHint
+        )
     }
 
     init(_ failure: InviteError) {
@@ -19,7 +24,8 @@ extension HuddleError {
             self.init(
                 .tooManyInvites,
                 "too many open invitations: the limit is \(limit)",
-                hint: "close them with 'huddle invite --close'"
+                hint: "close some of them",
+                commandHint: "close them with 'huddle invite --close'"
             )
         case .noRoom: self = .noRoom
         }
@@ -32,14 +38,19 @@ extension HuddleError {
             self.init(
                 .suspended,
                 "too few room members are reachable: \(have) of \(need) required",
-                hint: "start or reconnect the members that were running last; if they are gone "
+                hint: "reconnect the members that were running last, or call Room.adoptPrimary() "
+                    + "if they are gone for good",
+                commandHint:
+                    "start or reconnect the members that were running last; if they are gone "
                     + "for good, or had no stored state, run 'huddle adopt'"
             )
         case .refused(.notPrimary):
             self.init(
                 .notPrimary,
                 "this operation requires the room's primary partition, and this node is not in it",
-                hint: "wait for the partition to heal, or run 'huddle adopt' if the other "
+                hint: "wait for the partition to heal, or call Room.adoptPrimary() if the other "
+                    + "members are gone for good",
+                commandHint: "wait for the partition to heal, or run 'huddle adopt' if the other "
                     + "members are permanently gone"
             )
         case .refused(.noStore):
@@ -47,8 +58,10 @@ extension HuddleError {
                 .suspended,
                 "the request cannot be stored, and may or may not take effect: this node's disk "
                     + "refuses writes, or no member with a disk is reachable",
-                hint: "run 'huddle status' to see the cause"
+                hint: "check this node's disk, and which members are reachable",
+                commandHint: "run 'huddle status' to see the cause"
             )
+            mayTakeEffect = true
         case .refused(let error):
             self.init(.suspended, "the room cannot accept this request now: \(error)")
         }

@@ -35,7 +35,7 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let suspended = Kind(code: "suspended")
         /// Only the room's primary side may do this, and this is another side of a split.
         public static let notPrimary = Kind(code: "notPrimary")
-        /// The wait was cancelled; what was asked for may still happen.
+        /// The call was cancelled. It had no effect unless ``HuddleError/mayTakeEffect`` is set.
         public static let cancelled = Kind(code: "cancelled")
         /// 64 invitations are open already.
         public static let tooManyInvites = Kind(code: "tooManyInvites")
@@ -57,6 +57,10 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
     public var description: String
     /// What to try next.
     public var hint: String?
+    /// Whether the request had already been made, so that it may take effect despite the error.
+    public internal(set) var mayTakeEffect: Bool = false
+    /// What the command line advises instead of ``hint``.
+    package var commandHint: String?
     /// What the room's state said, if it was that.
     package var refusal: CommandRefusal?
 
@@ -65,6 +69,21 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         self.kind = kind
         self.description = description
         self.hint = hint
+    }
+
+    init(_ kind: Kind, _ description: String, hint: String?, commandHint: String?) {
+        self.init(kind, description, hint: hint)
+        self.commandHint = commandHint
+    }
+
+    /// A timeout while waiting for other members.
+    static func unresponsive(_ description: String) -> HuddleError {
+        HuddleError(
+            .timedOut,
+            description,
+            hint: "check which members are reachable",
+            commandHint: "run 'huddle status' to see which members are reachable"
+        )
     }
 }
 
@@ -92,7 +111,7 @@ public enum JoinError: Error, Hashable, Sendable {
     case ownInvite
     /// The node is in a room already, or another attempt runs.
     case busy
-    /// The wait was cancelled or the node stopped.
+    /// The attempt was cancelled or the node stopped; the node is not in the room.
     case cancelled
 }
 
@@ -120,29 +139,47 @@ extension JoinError: CustomStringConvertible {
     }
 
     private static let firewallHint: String =
-        "A firewall on the inviting machine must allow UDP ports 18517 to 18525; run 'huddle doctor' there"
+        "A firewall on the inviting machine must allow UDP ports 18517 to 18525"
 
     /// What to try next.
     public var hint: String? {
         switch self {
         case .mistyped: "check it for typing errors and try again"
         case .notFound:
-            "check that the invitation is still open; if multicast is blocked, use the link or --at. "
+            "check that the invitation is still open; if multicast is blocked, use the link. "
                 + Self.firewallHint
-        case .unconfirmed: "ask a member to create a new one with 'huddle invite'"
+        case .unconfirmed: "ask a member for a new invitation"
         case .incompatible: "install the same version of Huddle on both machines"
+        case .roomFull: "a member must leave first"
+        case .unreachable:
+            "check the address, and that the invitation is still open. " + Self.firewallHint
+        case .identityChanged: "compare fingerprints in person"
+        case .evicted: "contact a member of the room"
+        case .notAdmitted: "try again"
+        case .ownInvite: "if this node's files were copied from another, delete its key file"
+        case .busy: "leave the room first"
+        case .cancelled: nil
+        }
+    }
+
+    /// What the command line advises.
+    package var commandHint: String? {
+        let firewall: String = Self.firewallHint + "; run 'huddle doctor' there"
+        return switch self {
+        case .notFound:
+            "check that the invitation is still open; if multicast is blocked, use the link or --at. "
+                + firewall
+        case .unconfirmed: "ask a member to create a new one with 'huddle invite'"
         case .roomFull: "a member must run 'huddle leave' first"
         case .unreachable:
             "check that the invitation is still open, and the port with 'huddle status' on that machine. "
-                + Self.firewallHint
+                + firewall
         case .identityChanged: "compare fingerprints in person: 'huddle keys verify FINGERPRINT'"
-        case .evicted: "contact a member of the room"
-        case .notAdmitted: "try again"
         case .ownInvite:
             "if this machine's files were copied from another, run 'huddle down', delete the file "
                 + "that 'huddle keys path' shows, and start again"
         case .busy: "run 'huddle status' to see the room, or 'huddle leave' to leave it"
-        case .cancelled: nil
+        case .mistyped, .incompatible, .evicted, .notAdmitted, .cancelled: hint
         }
     }
 
@@ -188,9 +225,11 @@ public enum MessengerError: Error, Hashable, Sendable {
     case sessionInvalidated
     /// These participants did not get it; the others did.
     case notDelivered([ParticipantID: DeliveryFailure])
-    /// The time ran out before these participants had it.
+    /// These participants had not confirmed it when the deadline passed or the wait was cancelled.
+    ///
+    /// They may get it even so.
     case deadlineExceeded(undelivered: Set<ParticipantID>)
-    /// The wait was cancelled before the message was accepted; it was not sent.
+    /// The call was cancelled, and nobody gets the message.
     case cancelled
 }
 
@@ -212,7 +251,8 @@ extension MessengerError: CustomStringConvertible {
                 + failures.sorted { $0.key < $1.key }
                 .map { "\($0.key) (\($0.value))" }.joined(separator: ", ")
         case .deadlineExceeded(let undelivered):
-            "the deadline passed before \(undelivered.count) participant(s) received the message"
+            "the deadline passed or the wait was cancelled before \(undelivered.count) participant(s) "
+                + "confirmed the message; it may still arrive"
         case .cancelled: "the send was cancelled"
         }
     }
@@ -228,10 +268,9 @@ public enum DeliveryFailure: Hashable, Sendable {
     case unreachable
     /// Too much was queued for it already.
     case fellBehind
-    /// Its node and this one have `limit` channels open already, the most a pair can have.
+    /// `limit` channels to it are busy, or hold messages that it has not read.
     ///
-    /// Each channel name of a session counts once a lane, until the session ends: use fewer names and
-    /// tell kinds of messages apart by their bytes, or end sessions that are not needed any more.
+    /// Idle channels do not count.
     case tooManyChannels(limit: Int)
     /// The message's time ran out.
     case expired
@@ -249,8 +288,8 @@ extension DeliveryFailure: CustomStringConvertible {
         case .fellBehind:
             "the send queue is full: send more slowly, or read faster on the recipient"
         case .tooManyChannels(let limit):
-            "the limit of \(limit) channels between two nodes was reached: use fewer "
-                + "channel names, or end unused sessions"
+            "the limit of \(limit) busy or unread channels was reached: use fewer "
+                + "channel names, or read them on the recipient"
         case .expired: "the message expired"
         case .unread: "the receiving program discarded the message unread"
         }

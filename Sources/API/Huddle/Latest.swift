@@ -10,7 +10,7 @@ import MeshWire
 public struct Latest: Sendable {
     /// What the values are called.
     public let name: String
-    let session: SessionID
+    let session: SessionKey
     let node: Node
 
     /// Shows `value` to all others, in place of the one before.
@@ -25,11 +25,8 @@ public struct Latest: Sendable {
         guard (1...LatestValues.nameBytes).contains(name.utf8.count) else {
             throw .badChannel(limit: LatestValues.nameBytes)
         }
-        let event: Event? = await node.perform {
-            .messaging(.setLatest($0, session, name: name, value: value))
-        }
-        guard case .messaging(.finished(_, let report)) = event else {
-            throw Task.isCancelled ? .cancelled : .sessionInvalidated
+        guard case .messaging(.finished(_, let report)) = await publish(value, on: node) else {
+            throw .sessionInvalidated
         }
         if case .tooManyChannels(let limit) = report.refusal { throw .tooManyValues(limit: limit) }
         if report.refusal != nil { throw .sessionInvalidated }
@@ -55,9 +52,17 @@ public struct Latest: Sendable {
         }
     }
 
+    private func publish(_ value: [UInt8], on node: isolated Node) async -> Event? {
+        if session.id == .shared { await node.waitForSharedSession() }
+        guard node.isCurrent(session.membership) else { return nil }
+        return await node.perform(cancellation: .ignored) {
+            .messaging(.setLatest($0, session.id, name: name, value: value))
+        }
+    }
+
     private func values(on node: isolated Node) -> [(participant: Participant, value: [UInt8])] {
         node.participants(of: session).compactMap { participant in
-            node.engine.messaging.latest(name, of: participant.participantID, in: session).map {
+            node.engine.messaging.latest(name, of: participant.participantID, in: session.id).map {
                 (participant, $0)
             }
         }
@@ -75,6 +80,6 @@ public struct LatestChange: Hashable, Sendable {
 extension Session {
     /// What each participant shows under `name`, 1 to 64 bytes of UTF-8.
     public func latest(_ name: String) -> Latest {
-        Latest(name: name, session: id, node: node)
+        Latest(name: name, session: key, node: node)
     }
 }

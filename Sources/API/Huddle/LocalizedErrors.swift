@@ -21,6 +21,11 @@ extension MessengerError: LocalizedError {
     public var errorDescription: String? { description }
 }
 
+extension PostError: LocalizedError {
+    /// The text of `localizedDescription`.
+    public var errorDescription: String? { description }
+}
+
 extension ValueError: LocalizedError {
     /// The text of `localizedDescription`.
     public var errorDescription: String? { description }

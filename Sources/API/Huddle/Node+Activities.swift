@@ -21,7 +21,7 @@ extension Node {
         options: Session.Options = Session.Options()
     ) async throws(HuddleError) -> (session: Session, isNew: Bool) {
         // Told, not applied: what the application cannot know of, it does not mean to replace.
-        let running = registry.hubs.first { $0.update?.slot == Self.activitySlot }
+        let running = registry.hubs.first { $0.info?.slot == Self.activitySlot }
         return try await activate(
             Activity(identifier: identifier, payload: payload, metadata: metadata),
             options: options,
@@ -44,19 +44,20 @@ extension Node {
             slot: Self.activitySlot,
             expected: expected
         )
-        let id = newSessionID()
+        let key: SessionKey = key(of: newSessionID())
         let limit: Duration = .seconds(5) + engine.messaging.roundTrip * 4
-        let result = try await submit(.startSession(blueprint), session: id, within: limit)
+        let result = try await submit(.startSession(blueprint), session: key, within: limit)
             .result
-        guard case .merged(let other) = result else { return (Session(id: id, node: self), true) }
-        return (Session(id: other, node: self), false)
+        guard case .merged(let other) = result else { return (Session(key, node: self), true) }
+        return (Session(SessionKey(id: other, membership: key.membership), node: self), false)
     }
 
     func set(
         _ change: (inout SessionOptions) -> Void,
-        of session: SessionID
+        of session: SessionKey
     ) async throws(HuddleError) {
-        guard var options = engine.room?.session(session)?.options else {
+        try require(session.membership)
+        guard var options = state(of: session)?.options else {
             throw HuddleError(.noSession, "no such session")
         }
         change(&options)
@@ -65,17 +66,18 @@ extension Node {
 
     // MARK: Identifiers before the join
 
-    func localParticipantID(of session: SessionID) -> ParticipantID? {
+    func localParticipantID(of session: SessionKey) -> ParticipantID? {
         if let participant = localParticipant(of: session) { return participant.participantID }
+        guard isCurrent(session.membership) else { return nil }
         return engine.room?.participantID(
-            session: session,
+            session: session.id,
             process: engine.process,
             nonce: nonce(of: session)
         )
     }
 
     /// The number that the next join of a session carries; drawn once for each participation.
-    func nonce(of session: SessionID) -> UInt64 {
+    func nonce(of session: SessionKey) -> UInt64 {
         if let nonce = registry[session].participation.nonce { return nonce }
         let nonce = newSessionID().bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         registry[session].participation.nonce = nonce
@@ -85,16 +87,15 @@ extension Node {
     // MARK: Readers
 
     package func sessionUpdates() -> MailboxSequence<SessionUpdate> {
-        registry.updates.subscribe(startingWith: registry.hubs.compactMap(\.update))
+        registry.updates.subscribe(startingWith: registry.hubs.compactMap { $0.update(on: self) })
     }
 
     /// Ends this node's part in a session, and tells of the session as if it were new.
-    func offerAgain(_ session: SessionID) async throws(HuddleError) {
+    func offerAgain(_ session: SessionKey) async throws(HuddleError) {
         try await leaveSession(session)
-        guard var update = registry[session].update else {
+        guard let update = registry[session].update(on: self, isAgain: true) else {
             throw HuddleError(.noSession, "the session has ended")
         }
-        update.isAgain = true
         registry.updates.send(update)
     }
 }

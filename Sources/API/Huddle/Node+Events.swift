@@ -18,8 +18,9 @@ extension Node {
             hear(event)
         }
         guard isRoomChanged else { return }
+        publishHosts()
         for hub in registry.hubs where !hub.participation.playback.subscribers.isEmpty {
-            PlaybackPort(session: hub.id, node: self).view(on: self).map {
+            PlaybackPort(session: hub.key, node: self).view(on: self).map {
                 hub.participation.playback.send($0)
             }
         }
@@ -39,7 +40,7 @@ extension Node {
                     self?.assumeIsolated { $0.handle(.stored(write.id, isStored: isStored)) }
                 }
             }
-        case .audit(let event): audits.send(event)
+        case .audit(let event): eventLog?.record(event, on: self)
         case .view(let summary):
             let wasSuspended = view?.suspension != nil
             view = summary
@@ -48,7 +49,12 @@ extension Node {
                     hub.participation.events.send(wasSuspended ? .back : .away)
                 }
             }
+            if wasSuspended != (summary.suspension != nil) { publishHosts() }
             tell(.view(RoomView(summary)))
+            if summary.isUsable {
+                joinSharedSession()
+                for hub in registry.hubs { submitOwedCommand(of: hub) }
+            }
         case .room(let event): hear(event)
         case .clock(let map): sharedClock.withLock { $0 = map }
         case .inviteUsed(let node, let slot):
@@ -59,8 +65,9 @@ extension Node {
             if case .connected(let address) = change { note(address, of: node) }
             if case .migrated(let path) = change { note(path.remote, of: node) }
             peerChanges.send((node, change))
+            eventLog?.record(change, of: node, on: self)
         case .merged(let report): tell(.merged(MergeSummary(report)))
-        case .versionMismatch(let mismatch): configuration.onVersionMismatch(mismatch)
+        case .versionMismatch(let mismatch): eventLog?.record(mismatch)
         case .evidence(let against): tell(.equivocated(against))
         case .branchDiscarded(let writes): tell(.writesDiscarded(count: writes.count))
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
@@ -88,6 +95,9 @@ extension Node {
             )
         case .notice(_, let sender, let payload):
             notices.show(payload, from: participant(sender), on: self)
+        case .missedMessages(let session):
+            registry[session].participation.events.send(.away)
+            if view?.suspension == nil { registry[session].participation.events.send(.back) }
         case .drainWanted(let session):
             for (_, queue) in registry[session].queues { queue.update { $0.reportUntilDrained() } }
         case .covered(let session, let cut):
@@ -102,7 +112,7 @@ extension Node {
                 let content: StateContent = bytes.map { .bytes($0) } ?? .absent(.noProvider)
                 await self?.handle(.messaging(.provideState(session, position, content)))
             }
-        case .moveReady(let session): Arbiter.decideNext(in: session, on: self)
+        case .moveReady(let session): Arbiter.decideNext(in: key(of: session), on: self)
         }
     }
 
@@ -110,25 +120,25 @@ extension Node {
         self.phase = phase
         if phase != .connecting { entering = nil }
         switch phase {
-        case .joined:
-            Task { await joinSharedSession() }
+        case .joined: joinSharedSession()
         case .left(let exit):
-            view = nil
             if exit == .evicted, let record = storage.record {
                 storage.save(record, name: roomName, isEvicted: true)
                 storage.closeDatabase()
             }
-            storage.record = nil
             tell(.left)
-            end(nil, GroupSessionError(exit))
-        case .connecting: registry.forgetEnded()
-        case .none: break
+            endMembership(GroupSessionError(exit))
+        case .none: endMembership(.roomLeft)
+        case .connecting: break
         }
     }
 
-    /// The shared session is everybody's; a failure leaves what needs it to fail with its own reason.
-    private func joinSharedSession() async {
-        _ = try? await standingSession(Self.sharedSessionName)
+    /// Ends everything that belongs to the room, so that its handles are inert from here on.
+    private func endMembership(_ reason: GroupSessionError) {
+        (view, storage.record) = (nil, nil)
+        end(nil, reason)
+        exchange(&scope, with: MembershipScope()).finish()
+        memberships.advance()
     }
 
     private func hear(_ event: RoomEvent) {
@@ -142,13 +152,14 @@ extension Node {
             changedProfile(of: process)
         case .sessionStarted(let session):
             registry.start(
-                SessionUpdate(
-                    session: Session(id: session.id, node: self),
+                session.id,
+                SessionHub.Info(
                     slot: session.slot,
                     activity: SessionActivity(session.activity),
                     initiator: session.initiator.nodeID,
                     isLocallyInitiated: session.initiator == engine.process
-                )
+                ),
+                on: self
             )
             tell(.sessionStarted(session.id))
         case .sessionEnded(let session, let reason):
@@ -171,12 +182,16 @@ extension Node {
 
     /// Ends one session, or all; queued sends go first, so that their failures can still be reported.
     private func end(_ session: SessionID?, _ reason: GroupSessionError) {
-        sends.setOpen(session, false)
+        sends.close(session)
         takeSends()
         registry.end(session, reason)
     }
 
-    private func tell(_ update: RoomUpdate) { roomUpdates.send(update) }
+    private func tell(_ update: RoomUpdate) {
+        roomUpdates.send(update)
+        scope.updates.send(update)
+        eventLog?.record(update, on: self)
+    }
 
     private func note(_ address: SocketAddress, of node: NodeID) {
         var known = addresses[node] ?? []

@@ -8,9 +8,11 @@ package import MeshWire
 extension Node {
     /// Who is in a session now, and each change of it from then on.
     package func presence(
-        of session: SessionID
+        of session: Session
     ) -> (present: Set<Participant>, changes: MailboxSequence<ParticipantChange>) {
-        (Set(participants(of: session)), registry[session].observers.participants.subscribe())
+        let changes: MailboxSequence<ParticipantChange> = registry[session.key].observers
+            .participants.subscribe()
+        return (Set(participants(of: session.key)), changes)
     }
 
     /// What runs in the slot of which the room has one, and whether this process started it.
@@ -22,9 +24,9 @@ extension Node {
 
     /// This node's participant of a session, as it is or will be called once it has joined; `nil` if there
     /// is no such session.
-    package func localParticipantToBe(of session: SessionID) -> Participant? {
-        if let participant = localParticipant(of: session) { return participant }
-        guard let id = localParticipantID(of: session) else { return nil }
+    package func localParticipantToBe(of session: Session) -> Participant? {
+        if let participant = localParticipant(of: session.key) { return participant }
+        guard let id = localParticipantID(of: session.key) else { return nil }
         return Participant(
             participantID: id,
             node: self.id,

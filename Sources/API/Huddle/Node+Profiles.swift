@@ -11,7 +11,7 @@ extension Node {
     /// marks of direction are taken out; `tooFast` beyond 5 changes and one more a second; `timedOut`,
     /// `suspended` if the room does not take it, which it then learns with the next change.
     public func setProfile(_ profile: Profile) async throws(HuddleError) {
-        guard !isStopped else { throw .stopped }
+        guard !isStopped, !Task.isCancelled else { throw abandoned }
         var profile = profile
         profile.name = SafeText.clean(profile.name, toBytes: .max)
         guard profile.name.utf8.count <= Profile.nameBytes else {
@@ -39,7 +39,7 @@ extension Node {
     /// A member shows something else: all that it takes part in hears of it.
     func changedProfile(of process: ProcessID) {
         for hub in registry.hubs {
-            guard let who = state(of: hub.id)?.participant(of: process) else {
+            guard let who = state(of: hub.key)?.participant(of: process) else {
                 continue
             }
             hub.publish(.profile(participant(who)))

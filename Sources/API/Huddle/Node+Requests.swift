@@ -7,18 +7,34 @@ import MeshSession
 import MeshTransport
 import MeshWire
 
+/// What the cancellation of a task does to its request.
+enum Cancellation {
+    /// A request that has not begun is not made; any other goes on without a waiter.
+    case endsWait
+    /// For cleanup, and for requests that the engine answers at once.
+    case ignored
+}
+
 extension Node {
     /// Hands a command to the engine and waits for the event that answers it.
     ///
-    /// `nil` if the wait was cancelled or the node stopped; the command goes on then.
+    /// `nil` if the wait was cancelled or timed out, or the node stopped.
     func perform(
         as request: RequestID? = nil,
         within timeout: Duration? = nil,
+        cancellation: Cancellation = .endsWait,
         _ make: (RequestID) -> MeshEngine.Command
     ) async -> Event? {
-        guard !isStopped else { return nil }
+        guard !isStopped, cancellation == .ignored || !Task.isCancelled else { return nil }
         let request: RequestID = request ?? takeRequest()
-        return await wait(for: request, within: timeout, after: make(request))
+        guard cancellation == .endsWait else {
+            return await wait(for: request, within: timeout, after: make(request))
+        }
+        return await withTaskCancellationHandler {
+            await wait(for: request, within: timeout, after: make(request))
+        } onCancel: {
+            Task { await self.cancel(request) }
+        }
     }
 
     /// A number no other request has.
@@ -29,18 +45,14 @@ extension Node {
         within timeout: Duration?,
         after command: MeshEngine.Command
     ) async -> Event? {
-        await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                requests[request] = .task(continuation)
-                if let timeout, !timers.isEmpty {
-                    requests.limit(request, to: loop.turnInstant + timeout)
-                    loop.arm(timers[4], at: requests.nextDeadline)
-                }
-                handle(command)
-                if timers.isEmpty || Task.isCancelled { requests.answer(request, with: nil) }
+        await withCheckedContinuation { continuation in
+            requests[request] = .task(continuation)
+            if let timeout, !timers.isEmpty {
+                requests.limit(request, to: loop.turnInstant + timeout)
+                loop.arm(timers[4], at: requests.nextDeadline)
             }
-        } onCancel: {
-            Task { await self.cancel(request) }
+            handle(command)
+            if timers.isEmpty { requests.answer(request, with: nil) }
         }
     }
 
@@ -48,18 +60,30 @@ extension Node {
     @inline(__always)
     nonisolated func send(
         _ message: OutboundMessage,
+        in membership: MembershipID,
         until stage: Submission.Stage,
         through post: ((Submission) -> Void)? = nil
     ) async throws(MessengerError) {
         guard message.channel.name.utf8.count <= Channel.nameLimit else {
             throw .badChannel(limit: Channel.nameLimit)
         }
-        if stage == .accepted, sends.postInAdvance(message) { return }
+        if stage == .accepted, sends.postInAdvance(message, in: membership) { return }
+        if message.session == .shared,
+            !sends.isOpen(SessionKey(id: .shared, membership: membership))
+        {
+            await waitForSharedSession()
+        }
+        // A messenger's send is never taken back.
+        if post == nil, Task.isCancelled { throw .cancelled }
         let request: RequestID = takeRequest()
         let error: MessengerError? = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 (post ?? sends.post)(
-                    Submission(message: message, task: .init(request, stage, continuation))
+                    Submission(
+                        message: message,
+                        membership: membership,
+                        task: .init(request, stage, continuation)
+                    )
                 )
                 // The handler may have run before the submission existed.
                 if Task.isCancelled { Task { await self.cancel(request) } }
@@ -76,13 +100,13 @@ extension Node {
             let message: OutboundMessage = submission.message
             let sink: FailureSink? =
                 message.channel.lane == .fast
-                ? nil : submission.failures ?? registry[message.session].failureSink
+                ? nil : submission.failures ?? registry[submission.session].failureSink
             let command: MessagingCommand
             if submission.advance > 0 {
                 command = .post(message, Unattended(allowance: submission.advance, observer: sink))
             } else {
                 let request: RequestID = submission.task?.request ?? takeRequest()
-                requests[request] = .send(SendTracker(submission, failures: sink))
+                requests[request] = .send(SendTracker(submission, failures: sink, queue: sends))
                 command = .send(request, message)
             }
             isDirty = true
@@ -96,7 +120,10 @@ extension Node {
         guard case .send(let tracker) = requests[request] else {
             return requests.answer(request, with: nil)
         }
-        if tracker.cancel() { handle(.messaging(.cancel(request))) }
+        let (unconfirmed, hasLeft) = engine.messaging.progress(of: request)
+        if tracker.cancel(unconfirmed: unconfirmed, hasLeft: hasLeft) {
+            handle(.messaging(.cancel(request)))
+        }
     }
 
     /// Ends every wait and every sequence, when the node stops.
@@ -107,7 +134,9 @@ extension Node {
         registry.close()
         roomUpdates.finish()
         peerChanges.finish()
-        audits.finish()
+        scope.finish()
+        eventLog?.finish()
+        sharedClock.withLock { $0 = nil }
         notices.broadcast.finish()
         contents.removeAll()
     }
@@ -117,31 +146,46 @@ extension Node {
     /// Waits for at most `timeout`; a write that timed out may still happen.
     func submit(
         _ command: RoomCommand,
-        session: SessionID = .zero,
-        within timeout: Duration = .seconds(20)
+        session: SessionKey,
+        within timeout: Duration = .seconds(20),
+        cancellation: Cancellation = .endsWait
     ) async throws(HuddleError) -> Committed {
-        try await committed(within: timeout) {
-            .submit($0, command, session: session, level: .majority)
+        switch command {
+        case .startSession, .join: break
+        default: if session.id == .shared { await waitForSharedSession() }
+        }
+        try require(session.membership)
+        return try await committed(within: timeout, cancellation: cancellation) {
+            .submit($0, command, session: session.id, level: .majority)
         }
     }
 
     /// The same for any command that is answered by `completed`.
     func committed(
         within timeout: Duration,
+        cancellation: Cancellation = .endsWait,
         _ make: (RequestID) -> MeshEngine.Command
     ) async throws(HuddleError) -> Committed {
-        try committed(await perform(within: timeout, make))
+        if cancellation == .endsWait, Task.isCancelled { throw abandoned }
+        if let event = await perform(within: timeout, cancellation: cancellation, make) {
+            return try committed(event)
+        }
+        var error: HuddleError =
+            if isStopped {
+                .stopped
+            } else if cancellation == .endsWait, Task.isCancelled {
+                HuddleError(.cancelled, "the wait was cancelled")
+            } else {
+                .unresponsive("the room did not respond in time")
+            }
+        error.description += "; the write may still be applied"
+        error.mayTakeEffect = true
+        throw error
     }
 
-    func committed(_ event: Event?) throws(HuddleError) -> Committed {
-        guard case .completed(_, let result)? = event else {
-            throw isStopped
-                ? .stopped
-                : HuddleError(
-                    .timedOut,
-                    "the room did not respond in time; the write may still be applied",
-                    hint: "run 'huddle status' to see which members are reachable"
-                )
+    func committed(_ event: Event) throws(HuddleError) -> Committed {
+        guard case .completed(_, let result) = event else {
+            throw HuddleError(.refused, "unexpected response from the room")
         }
         let committed: Committed
         do {
@@ -157,7 +201,8 @@ extension Node {
     package func catchUp(within timeout: Duration = .seconds(10)) async throws(HuddleError) {
         let event = await perform(within: timeout) { .read($0, .linearizable) }
         guard case .readReady(_, let result)? = event else {
-            throw isStopped ? .stopped : HuddleError(.timedOut, "the room did not respond in time")
+            throw isStopped || Task.isCancelled
+                ? abandoned : .unresponsive("the room did not respond in time")
         }
         if case .failure(let failure) = result { throw HuddleError(failure) }
     }

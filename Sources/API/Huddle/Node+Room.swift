@@ -1,5 +1,5 @@
 import MeshCrypto
-package import MeshEngine
+import MeshEngine
 import MeshNet
 import MeshSession
 import MeshTransport
@@ -10,7 +10,7 @@ package import MeshWire
 extension Node {
     /// The room's name: what its founder wrote into the shared session, or what was stored.
     var currentRoomName: String {
-        let shared = engine.room?.session(SessionID(standing: Self.sharedSessionName))
+        let shared = engine.room?.session(.shared)
         let text = shared.flatMap { String(validating: $0.activity.payload, as: UTF8.self) }
         return text ?? roomName
     }
@@ -40,8 +40,6 @@ extension Node {
     /// The permanent keys that may connect, whether or not they are listed in ``members``.
     package var admittedKeys: [NodeID] { engine.roster?.permanentMembers ?? [] }
 
-    package func auditEvents() -> MailboxSequence<AuditEvent> { audits.subscribe() }
-
     /// Whether the room's secret alone admits a key, as in a room stored in format 1.
     package var admitsAnyKey: Bool { engine.roster?.isOpen == true }
 
@@ -53,11 +51,16 @@ extension Node {
     func remove(_ member: NodeID) async throws(HuddleError) {
         guard case .joined = phase else { throw .noRoom }
         guard member != id else {
-            throw HuddleError(.refused, "a node cannot remove itself", hint: "run 'huddle leave'")
+            throw HuddleError(
+                .refused,
+                "a node cannot remove itself",
+                hint: "leave the room instead",
+                commandHint: "run 'huddle leave'"
+            )
         }
-        guard case .removed(_, let isDone)? = await perform({ .remove($0, member) }) else {
-            throw abandoned
-        }
+        guard !Task.isCancelled else { throw .cancelled }
+        let event: Event? = await perform(cancellation: .ignored) { .remove($0, member) }
+        guard case .removed(_, let isDone)? = event else { throw abandoned }
         guard isDone else {
             throw HuddleError(
                 .refused,
@@ -88,11 +91,15 @@ extension Node {
         _ subject: Conflict.Subject,
         _ key: String
     ) async throws(HuddleError) {
-        _ = try await submit(.acknowledgeConflict(subject.inner, key: key), session: session)
+        _ = try await submit(
+            .acknowledgeConflict(subject.inner, key: key),
+            session: self.key(of: session)
+        )
     }
 
     // MARK: Updates
 
+    /// The updates of this room and of later ones, until the node stops.
     package func updates() -> MailboxSequence<RoomUpdate> {
         roomUpdates.subscribe()
     }
@@ -111,9 +118,10 @@ extension Node {
                 "an invitation must have 1 to 1000 uses, and last from 1 s to 30 days"
             )
         }
-        switch await perform({
+        let event: Event? = await perform(cancellation: .ignored) {
             .openInvite($0, uses: uses, lifetime: lifetime, isForProgram: isForProgram)
-        }) {
+        }
+        switch event {
         case .inviteOpened(_, let invite)?: return describe(invite)
         case .inviteRefused(_, let refusal)?: throw HuddleError(refusal)
         default: throw abandoned
@@ -172,34 +180,6 @@ extension Node {
     func adoptPrimary() throws(HuddleError) {
         guard case .joined = phase else { throw .noRoom }
         handle(.adoptPrimary)
-    }
-
-    /// Leaves the room for good, or gives up getting into one; returns the path of a database that it kept.
-    @discardableResult
-    package func leaveRoom() async throws(HuddleError) -> String? {
-        guard phase != .none else { throw .noRoom }
-        await dismissPrograms()
-        let room = storage.record?.secret.room
-        // Only a durable member in the view is sure to get what this node has acknowledged.
-        let isSoleCopy: Bool =
-            admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
-            && (view?.isUsable != true || view?.members.count(where: \.isDurable) == 1)
-        let name: String = currentRoomName
-        // Who waits to get in hears that it was stopped, not that nothing was found.
-        if let entering { requests.answer(entering.request, with: nil) }
-        guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
-        storage.record = nil
-        guard let room else { return nil }
-        if isSoleCopy { storage.forgetSecrets(of: room, name: name) } else { storage.delete(room) }
-        await storage.flush()
-        guard let failure = storage.failure else {
-            return isSoleCopy ? storage.databasePath(of: room) : nil
-        }
-        throw HuddleError(
-            .roomFile,
-            "left the room, but cannot delete its files: \(failure)",
-            hint: "remove \(configuration.places.rooms)"
-        )
     }
 
     // MARK: Storage

@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshNet
@@ -22,87 +23,143 @@ extension Node {
     }
 
     func startSession(
-        _ id: SessionID,
-        _ blueprint: SessionBlueprint
+        _ blueprint: SessionBlueprint,
+        in membership: MembershipID
     ) async throws(HuddleError) -> Session {
-        _ = try await submit(.startSession(blueprint), session: id)
-        try await joinSession(id)
-        return Session(id: id, node: self)
+        let key: SessionKey = SessionKey(id: newSessionID(), membership: membership)
+        _ = try await submit(.startSession(blueprint), session: key)
+        // The session exists now, so a cancellation can no longer undo the call.
+        try await joinSession(key, cancellation: .ignored)
+        return Session(key, node: self)
     }
 
     func standingSession(
         _ name: String,
-        options: SessionOptions = SessionOptions()
+        options: SessionOptions = SessionOptions(),
+        in membership: MembershipID
     ) async throws(HuddleError) -> Session {
-        guard (1...15).contains(name.utf8.count) else {
-            throw HuddleError(.tooLarge, "the session name must be 1 to 15 bytes long")
+        guard (1...SessionID.nameLimit).contains(name.utf8.count) else {
+            throw HuddleError(
+                .tooLarge,
+                "the session name must be 1 to \(SessionID.nameLimit) bytes long"
+            )
         }
-        let id = SessionID(standing: name)
-        if engine.room?.session(id) == nil {
-            let payload = name == Self.sharedSessionName ? Array(roomName.utf8) : []
-            let activity = Activity(identifier: "huddle.\(name)", payload: payload)
-            do {
-                _ = try await submit(
-                    .startSession(SessionBlueprint(activity: activity, options: options)),
-                    session: id
-                )
+        let key: SessionKey = SessionKey(id: SessionID(standing: name), membership: membership)
+        let payload: [UInt8] = key.id == .shared ? Array(roomName.utf8) : []
+        let blueprint = SessionBlueprint(
+            activity: Activity(identifier: "huddle.\(name)", payload: payload),
+            options: options
+        )
+        var cancellation: Cancellation = .endsWait
+        // Another node may start or end the session between the two steps.
+        for attemptsLeft in (0..<8).reversed() {
+            do throws(HuddleError) {
+                if state(of: key) == nil {
+                    _ = try await submit(
+                        .startSession(blueprint),
+                        session: key,
+                        cancellation: cancellation
+                    )
+                    cancellation = .ignored
+                }
+                try await joinSession(key, cancellation: cancellation)
+                break
             } catch {
-                // Somebody was faster, which is as good.
-                guard error.refusal == .sessionExists else { throw error }
+                let isRace: Bool = error.refusal == .sessionExists || error.kind == .noSession
+                guard isRace, attemptsLeft > 0 else { throw error }
             }
         }
-        try await joinSession(id)
-        return Session(id: id, node: self)
+        return Session(key, node: self)
     }
 
+    /// Begins to join the session that every member is in, unless that is done or under way.
+    func joinSharedSession() {
+        guard phase == .joined, !isStopped, !scope.hasJoinedSharedSession, scope.sharedJoin == nil
+        else { return }
+        scope.sharedJoin = Task { [membership, firstView = view] in
+            var failure: HuddleError?
+            do throws(HuddleError) {
+                _ = try await standingSession(Self.sharedSessionName, in: membership)
+            } catch {
+                failure = error
+            }
+            guard isCurrent(membership) else { return }
+            (scope.sharedJoin, scope.hasJoinedSharedSession) = (nil, failure == nil)
+            // After other failures, the next usable view brings another attempt.
+            if failure?.kind == .timedOut || view != firstView { joinSharedSession() }
+        }
+    }
+
+    func waitForSharedSession() async { await scope.sharedJoin?.value }
+
     @discardableResult
-    func joinSession(_ id: SessionID) async throws(HuddleError) -> Participant {
-        if let participant = localParticipant(of: id) { return participant }
+    func joinSession(
+        _ key: SessionKey,
+        cancellation: Cancellation = .endsWait
+    ) async throws(HuddleError) -> Participant {
+        try require(key.membership)
+        if let participant = localParticipant(of: key) {
+            // A new join overrules a leave that the room has not taken yet.
+            registry[key].participation.owedCommand = nil
+            return participant
+        }
         do {
-            _ = try await submit(.join(nonce: nonce(of: id)), session: id)
+            _ = try await submit(
+                .join(nonce: nonce(of: key)),
+                session: key,
+                cancellation: cancellation
+            )
         } catch {
             // A number that makes an identifier of somebody else's is not tried again.
-            if error.refusal == .invalid { registry[id].participation.nonce = nil }
+            if error.refusal == .invalid { registry[key].participation.nonce = nil }
             guard case .alreadyJoined? = error.refusal else { throw error }
         }
-        guard let participant = localParticipant(of: id) else {
+        guard let participant = localParticipant(of: key) else {
             throw HuddleError(.noSession, "the session has ended")
         }
         return participant
     }
 
-    func leaveSession(_ id: SessionID) async throws(HuddleError) {
-        // Who never joined has no participation that the log could end.
-        defer { registry[id].invalidate(.left) }
+    func leaveSession(_ key: SessionKey) async throws(HuddleError) {
         do {
-            _ = try await submit(.leave, session: id)
+            _ = try await submit(.leave, session: key, cancellation: .ignored)
         } catch {
             guard error.refusal == .notJoined || error.refusal == .noSuchSession else {
                 throw error
             }
+            // Who never joined has no participation that the log could end.
+            if localParticipant(of: key) == nil { registry[key].invalidate(.left) }
         }
     }
 
-    func endSession(_ id: SessionID) async throws(HuddleError) {
+    func endSession(_ key: SessionKey) async throws(HuddleError) {
         do {
-            _ = try await submit(.endSession(isExpiry: false), session: id)
+            _ = try await submit(.endSession(isExpiry: false), session: key, cancellation: .ignored)
         } catch {
             guard error.refusal == .noSuchSession else { throw error }
         }
     }
 
+    /// Submits the leave or end that the room could not take earlier, if it may now.
+    func submitOwedCommand(of hub: SessionHub) {
+        guard let command = hub.participation.owedCommand, let view, view.isUsable,
+            view.isPrimary || !command.demandsPrimary
+        else { return }
+        handle(.submit(takeRequest(), command, session: hub.id, level: .majority))
+    }
+
     // MARK: Participants
 
-    func participants(of session: SessionID) -> [Participant] {
-        (engine.room?.session(session)?.participants ?? []).map(participant)
+    func participants(of session: SessionKey) -> [Participant] {
+        (state(of: session)?.participants ?? []).map(participant)
     }
 
-    func localParticipant(of session: SessionID) -> Participant? {
-        engine.room?.session(session)?.participant(of: engine.process).map(participant)
+    func localParticipant(of session: SessionKey) -> Participant? {
+        state(of: session)?.participant(of: engine.process).map(participant)
     }
 
-    func lead(of session: SessionID) -> Participant? {
-        guard let found = engine.room?.session(session), let lead = found.lead else { return nil }
+    func lead(of session: SessionKey) -> Participant? {
+        guard let found = state(of: session), let lead = found.lead else { return nil }
         return found.participant(lead).map(participant)
     }
 
@@ -134,9 +191,18 @@ extension Node {
 }
 
 extension SessionID {
-    /// The identifier of the session of this name that a room has once: the name, then zeros.
+    /// The longest name of a standing session; with "huddle." it is the activity's identifier.
+    static let nameLimit: Int = 248
+    /// The session that every member is in.
+    static let shared: SessionID = SessionID(standing: Node.sharedSessionName)
+
+    /// The identifier of a standing session: a short name and zeros, or a long name's hash and FF.
     init(standing name: String) {
-        let bytes = Array(name.utf8.prefix(15))
-        self = SessionID(bytes + Array(repeating: 0, count: 16 - bytes.count)) ?? .zero
+        let text: [UInt8] = Array(name.utf8)
+        let bytes: [UInt8] =
+            text.count < 16
+            ? text + Array(repeating: 0, count: 16 - text.count)
+            : Array(Hash.plain(text.raw, outputBytes: 32).prefix(15)) + [0xff]
+        self = SessionID(bytes) ?? .zero
     }
 }

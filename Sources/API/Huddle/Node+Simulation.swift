@@ -13,6 +13,8 @@ package struct SimulatedPlace: Sendable {
     package var secrets: SeededSecrets
     /// Unix time at the loop's clock's origin, in seconds.
     package var unixOrigin: Int64
+    /// Where the node keeps its identity and its room; `nil` keeps nothing.
+    package var disk: MemoryDisk?
 
     package init(
         loop: EventLoop,

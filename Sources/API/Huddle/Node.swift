@@ -62,7 +62,10 @@ public actor Node {
     var phase = RoomPhase.none
     /// The way into a room that is under way.
     var entering: (request: RequestID, kind: RoomEntry)?
-    package private(set) var isStopped = false
+    var entryTask: Task<Event?, Never>?
+    var departure: Departure?
+    var stopTask: Task<Void, Never>?
+    package internal(set) var isStopped = false
     var limiters: (journal: RateLimiter, state: RateLimiter, profile: RateLimiter) = (
         RateLimiter(CommandType.journalPace), RateLimiter(CommandType.statePace),
         RateLimiter(CommandType.profilePace)
@@ -75,13 +78,15 @@ public actor Node {
 
     var roomName = ""
     var view: ViewSummary?
+    nonisolated let memberships: MembershipCounter = MembershipCounter()
+    var scope: MembershipScope = MembershipScope()
     let registry: SessionRegistry
+    let eventLog: EventLog?
     let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
     package nonisolated let notices: NoticeRouter = NoticeRouter()
     var addresses: [NodeID: [SocketAddress]] = [:]
     var networks = NearbyNetworks()
     let peerChanges: Broadcast<(NodeID, PeerChange)> = Broadcast(capacity: 1024)
-    let audits: Broadcast<AuditEvent> = Broadcast(capacity: 1024)
 
     /// The clock that the room shares, beside this node's own (`Playback/`).
     nonisolated let sharedClock = Mutex<ClockMap?>(nil)
@@ -90,7 +95,7 @@ public actor Node {
 
     let contents: ContentStore = ContentStore()
     let storage: RoomStorage
-    private var lock: InstanceLock?
+    var lock: InstanceLock?
     /// What identifiers are drawn from.
     var secrets: any SecretSource
 
@@ -104,12 +109,13 @@ public actor Node {
         socket = parts.socket
         discovery = parts.discovery
         host = parts.host
-        storage = RoomStorage(parts.store, database: parts.configuration.makeDatabase?())
+        storage = parts.storage
         lock = parts.lock
         secrets = parts.secrets
         received = ReceiveBatch(isUsable: !parts.socket.sockets.isEmpty)
         sends = SendQueue(loop: parts.loop)
-        registry = SessionRegistry(scheduler: ReadScheduler(loop: parts.loop))
+        registry = SessionRegistry(memberships, scheduler: ReadScheduler(loop: parts.loop))
+        eventLog = parts.configuration.logHandler.map(EventLog.init)
     }
 
     deinit {
@@ -126,195 +132,26 @@ public actor Node {
         return node
     }
 
-    // MARK: Rooms
-
-    /// The room this node is a member of, if any.
-    public var room: Room? {
-        guard case .joined = phase else { return nil }
-        return Room(node: self, name: currentRoomName)
-    }
-
-    /// Makes a room with this node as its first member, which follows `policy`.
-    ///
-    /// Throws `alreadyInRoom` if the node is in one. Cancelling ends the wait only.
-    public func createRoom(
-        named name: String,
-        policy: PartitionPolicy = .available
-    ) async throws(HuddleError) -> Room {
-        try requireNoRoom()
-        roomName = name
-        switch await enter(
-            .creating,
-            { .createRoom($0, name: name, policy: policy.inner) }
-        ) {
-        case .joined?: return Room(node: self, name: name)
-        case .joinFailed(_, let failure)?: throw HuddleError(failure)
-        default: throw abandoned
-        }
-    }
-
-    /// Goes back to the room stored last, with whoever of it is near; `nil` if none is stored.
-    ///
-    /// Throws `roomFile` if the file is there and cannot be used. Alone, the node goes on alone, and
-    /// both become one room when they meet; a room that follows the majority is suspended till then.
-    public func resumeRoom() async throws(HuddleError) -> Room? {
-        try await resumeRoom(at: [])
-    }
-
-    /// The same, with further addresses at which members may be.
-    package func resumeRoom(at addresses: [SocketAddress]) async throws(HuddleError) -> Room? {
-        try requireNoRoom()
-        guard let record = try storage.load() else { return nil }
-        if !addresses.isEmpty { dial(addresses) }
-        return try await resume(record)
-    }
-
-    /// Returns `nil` if the node turns out to have been removed.
-    func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room? {
-        let state: RecoveredState? = try storage.loadState(of: record.secret.room)
-        roomName = record.name
-        storage.record = record
-        switch await enter(.resuming, { .resumeRoom($0, record, state: state) }) {
-        case .joined?: return Room(node: self, name: record.name)
-        case .joinFailed(_, .evicted)?: return nil
-        case .joinFailed(_, let failure)?: throw HuddleError(failure)
-        default: throw abandoned
-        }
-    }
-
-    /// Resumes a stored room with the secret, the roster and the address that an inviter gave.
-    private func resume(invited granted: MeshEngine.RoomRecord) async throws(JoinError) -> Room {
-        guard var record = try? storage.load(granted.secret.room) else { throw .notAdmitted }
-        var roster: Roster? = granted.roster
-        if let known = record.roster { roster?.merge(known) }
-        (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
-        record.secret = granted.secret
-        do {
-            if let room = try await resume(record) { return room }
-        } catch {
-            if error == HuddleError(AdmissionFailure.duplicateIdentity) { throw .ownInvite }
-        }
-        throw .notAdmitted
-    }
-
-    /// Enters the room that `invitation` opens.
-    ///
-    /// A mistyped code never gets here: it is no ``Invitation``. Cancelling ends the wait only.
-    public func join(_ invitation: Invitation) async throws(JoinError) -> Room {
-        guard !isStopped else { throw .cancelled }
-        if case .joined = phase { throw .busy }
-        // Its name comes with its state.
-        if case .connecting = phase {} else { roomName = "" }
-        let search: Task<Void, Never> = Task { await probeNeighbors() }
-        defer { search.cancel() }
-        let stored: [RoomID] = storage.roomsWithState
-        switch await enter(
-            .joining,
-            { .join($0, invitation.target, at: invitation.addresses, stored: stored) }
-        ) {
-        case .invitedBack(_, let granted)?: return try await resume(invited: granted)
-        case .joined?: return Room(node: self, name: currentRoomName)
-        case .joinFailed(_, .notFound)?:
-            // Whoever named an address wants to hear of that address.
-            guard let address = invitation.addresses.first else { throw .notFound }
-            throw .unreachable(address: address)
-        case .joinFailed(_, let failure)?: throw JoinError(failure)
-        default: throw .cancelled
-        }
-    }
-
-    /// Says farewell to the room, which it can resume, and stops everything.
-    ///
-    /// Harmless if it was stopped before. Every wait ends, every sequence finishes.
-    public func stop() async {
-        guard !isStopped else { return }
-        sends.setOpen(nil, false)
-        isStopped = true
-        if case .joined = phase {
-            takeSends()
-            // Earlier messages get up to ten seconds, and the leave itself two.
-            let isFlushed: Bool = engine.messaging.isFlushed(
-                through: engine.messaging.serial,
-                in: nil
-            )
-            let request: RequestID = takeRequest()
-            _ = await wait(
-                for: request,
-                within: .seconds(isFlushed ? 2 : 12),
-                after: .leaveRoom(request)
-            )
-        }
-        await finishSaving()
-        stopDriving()
-        storage.closeDatabase()
-        await storage.flush()
-        // Another node may run with this identity now, in this process or another.
-        lock = nil
-    }
-
-    /// Ends without a word, as a process that is killed.
-    ///
-    /// Whoever waits in this process hears of it; the room's other members find out by themselves.
-    package func crash() {
-        guard !isStopped else { return }
-        sends.setOpen(nil, false)
-        isStopped = true
-        stopDriving()
-        lock = nil
-    }
-
-    private func requireNoRoom() throws(HuddleError) {
-        guard !isStopped else { throw .stopped }
-        switch phase {
-        case .joined, .connecting:
-            throw HuddleError(
-                .alreadyInRoom,
-                "this node is already in room '\(roomName)'",
-                hint: "run 'huddle leave' first"
-            )
-        case .none, .left: break
-        }
-    }
-
-    /// Gets into a room, and waits until that ends one way or the other; the wait may be cancelled.
-    private func enter(
-        _ kind: RoomEntry,
-        _ make: (RequestID) -> MeshEngine.Command
-    ) async -> Event? {
-        let request = takeRequest()
-        if entering == nil { entering = (request, kind) }
-        let event = await perform(as: request, make)
-        if event != nil, entering?.request == request { entering = nil }
-        return event
-    }
-
-    /// How this node is getting into a room just now, if it is.
-    package var entry: RoomEntry? { entering?.kind }
-
     /// Why a wait ended without an answer.
-    var abandoned: HuddleError {
-        isStopped ? .stopped : HuddleError(.cancelled, "the operation was cancelled")
-    }
-}
-
-/// A way into a room.
-package enum RoomEntry: String, Sendable {
-    /// A new room.
-    case creating
-    /// The stored one.
-    case resuming
-    /// Somebody else's, by an invitation.
-    case joining
+    var abandoned: HuddleError { isStopped ? .stopped : .cancelled }
 }
 
 extension HuddleError {
     static let notJoined = HuddleError(.notJoined, "this node is not a participant in the session")
     static let participationEnded = HuddleError(.noSession, "this node is no longer in the session")
     static let stopped = HuddleError(.stopped, "the node was stopped")
+    static let cancelled = HuddleError(.cancelled, "the operation was cancelled")
+    static let membershipEnded = HuddleError(
+        .noRoom,
+        "this node is no longer in that room",
+        hint: "use the handles of the room that the node is in now",
+        commandHint: noRoom.commandHint
+    )
     package static let noRoom = HuddleError(
         .noRoom,
         "this node is not in a room",
-        hint: "join one with 'huddle join CODE', or create one with 'huddle down' and then "
+        hint: "join, create or resume a room first",
+        commandHint: "join one with 'huddle join CODE', or create one with 'huddle down' and then "
             + "'huddle up --room NAME'"
     )
 }

@@ -1,5 +1,6 @@
 package import MeshEngine
 public import MeshFaults
+package import MeshWire
 
 /// What a node is told at its start.
 public struct NodeConfiguration: Sendable {
@@ -47,6 +48,11 @@ public struct NodeConfiguration: Sendable {
     public var faults: LinkConditions?
     /// Makes the faults' draws the same from run to run.
     public var faultSeed: UInt64 = 1
+    /// Receives the node's arrivals, departures, elections, merges, path changes and warnings.
+    ///
+    /// It is called for one event at a time, not on the node's thread. If it falls 4,096 events
+    /// behind, it loses the oldest.
+    public var logHandler: (@Sendable (LogEvent) -> Void)?
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
     /// Makes the store of a durable node.
@@ -59,8 +65,8 @@ public struct NodeConfiguration: Sendable {
     package var identitySeed: [UInt8]?
     /// Adapts the engine's limits and times; for tests and experiments.
     package var adapt: @Sendable (inout EngineConfiguration) -> Void = { _ in }
-    /// Called on the node's thread, once for each other protocol version seen on the network.
-    package var onVersionMismatch: @Sendable (VersionMismatch) -> Void = { _ in }
+    /// Gives the log the name of a member that is offline, or an empty string.
+    package var offlineName: @Sendable (NodeID) -> String = { _ in "" }
 
     /// The configuration of a node called `name` that keeps its files in `places`.
     public init(name: String, places: Places) {

@@ -15,7 +15,7 @@ struct NodeParts: ~Copyable {
     let discovery: DiscoverySockets?
     /// `nil` for a node that does not leave its machine or simulation.
     let host: HostNetwork?
-    let store: RoomStore?
+    let storage: RoomStorage
     let lock: InstanceLock?
     let secrets: any SecretSource
 
@@ -67,20 +67,25 @@ struct NodeParts: ~Copyable {
         self.secrets = secrets
         discovery = Self.discovery(configuration)
         host = configuration.reach == .loopback ? nil : HostNetwork(names: configuration.interfaces)
-        store = isEphemeral ? nil : RoomStore(path: configuration.places.rooms)
+        storage = RoomStorage(
+            isEphemeral ? nil : RoomStore(path: configuration.places.rooms),
+            database: configuration.makeDatabase?()
+        )
         self.lock = lock
     }
 
     /// The parts of a node in a simulation: all that it has of a machine is given.
     init(_ configuration: NodeConfiguration, in place: SimulatedPlace) {
         var secrets = place.secrets
-        let identity = Self.identity(configuration, &secrets)
+        let identity = place.disk?.identity ?? Self.identity(configuration, &secrets)
+        place.disk?.identity = identity
         var engineConfiguration = EngineConfiguration(
             incarnation: secrets.word(),
             seed: secrets.word(),
             dataPort: place.port.address.port
         )
         engineConfiguration.unixOrigin = place.unixOrigin
+        if place.disk?.isDurable == true { engineConfiguration.kind = .durable(store: 0) }
         engineConfiguration.profile = configuration.profile.inner
         configuration.adapt(&engineConfiguration)
         engine = Engine(
@@ -99,7 +104,10 @@ struct NodeParts: ~Copyable {
         )
         discovery = nil
         host = nil
-        store = nil
+        storage =
+            if let disk = place.disk { RoomStorage(disk, on: place.loop) } else {
+                RoomStorage(nil, database: nil)
+            }
         lock = nil
         self.secrets = secrets.fork()
     }
@@ -126,7 +134,13 @@ struct NodeParts: ~Copyable {
             return try InstanceLock(keyFile: path)
         } catch {
             switch error {
-            case .held: throw HuddleError(.identityInUse, error.description)
+            case .held:
+                throw HuddleError(
+                    .identityInUse,
+                    error.description,
+                    hint: "stop that node, or give this one other folders",
+                    commandHint: "stop it with 'huddle down', or use a different HOME for this node"
+                )
             case .system: throw HuddleError(.system, error.description)
             }
         }
@@ -167,7 +181,8 @@ struct NodeParts: ~Copyable {
             throw HuddleError(
                 .portInUse,
                 "UDP port \(configuration.port) is in use by another process",
-                hint: "choose another port with --port, or omit --port to use a free port"
+                hint: "choose another port, or 0 for a free one",
+                commandHint: "choose another port with --port, or omit --port to use a free port"
             )
         }
     }

@@ -11,7 +11,7 @@ extension Session {
     ///
     /// Each sender is limited to five per second. A reader more than 256 notices behind loses the oldest.
     public var notices: MailboxSequence<Notice> {
-        get async { await node.withHub(of: id) { hub, _ in hub.observers.notices.subscribe() } }
+        get async { await node.withHub(of: key) { hub, _ in hub.observers.notices.subscribe() } }
     }
 
     /// Tells all nodes of the room that a participant did something in this session.
@@ -30,17 +30,18 @@ extension Session {
         try await node.notices.post(
             .event(session: id, by: participant ?? own.participantID),
             text,
+            in: Room(node: node, name: "", membership: key.membership),
             on: node
         )
     }
 }
 
 extension Room {
-    /// The notices of all sessions from now on, until the node stops.
+    /// The notices of all sessions from now on, until the node leaves the room.
     ///
     /// Each sender is limited to five per second. A reader more than 256 notices behind loses the oldest.
     public func notices() async -> MailboxSequence<Notice> {
-        node.notices.broadcast.subscribe()
+        await node.read(in: membership) { $0.scope.notices.subscribe() } ?? .finished
     }
 
     /// Answers an invitation, which notifies only its sender.
@@ -56,6 +57,7 @@ extension Room {
             .answer(id, isAccepted: isAccepted),
             "",
             to: notice.sender,
+            in: self,
             on: node
         )
     }
@@ -63,7 +65,7 @@ extension Room {
 
 /// Sends notices in the room's shared session, and passes received ones to their subscribers.
 package struct NoticeRouter: Sendable {
-    /// All notices of the room.
+    /// The notices of this room and of later ones.
     package let broadcast: Broadcast<Notice> = Broadcast(capacity: 256)
 
     /// Sends a notice to every node of the room, or to one.
@@ -71,6 +73,7 @@ package struct NoticeRouter: Sendable {
         _ subject: Notice.Subject,
         _ text: String,
         to target: NodeID? = nil,
+        in room: Room,
         on node: isolated Node
     ) async throws(MessengerError) {
         guard text.utf8.count <= Notice.textLimit else {
@@ -78,13 +81,13 @@ package struct NoticeRouter: Sendable {
         }
         let shared: Session
         do {
-            shared = try await node.standingSession(Node.sharedSessionName)
+            shared = try await node.standingSession(Node.sharedSessionName, in: room.membership)
         } catch {
-            throw .sessionInvalidated
+            throw error.kind == .cancelled ? .cancelled : .sessionInvalidated
         }
         var recipients = MessageRecipients.all
         if let target {
-            let chosen = node.participants(of: shared.id).filter { $0.node == target }
+            let chosen = node.participants(of: shared.key).filter { $0.node == target }
             // A node that has left has no participant to report.
             guard !chosen.isEmpty else { throw .notDelivered([:]) }
             recipients = .only(Set(chosen.map(\.participantID)))
@@ -97,7 +100,7 @@ package struct NoticeRouter: Sendable {
         message.recipients = recipients.inner
         // A notice that cannot be delivered by then is out of date.
         message.expires = .seconds(10)
-        try await node.send(message, until: .accepted)
+        try await node.send(message, in: room.membership, until: .accepted)
     }
 
     /// Publishes a received notice, unless it is of a kind that this version does not know.
@@ -110,6 +113,7 @@ package struct NoticeRouter: Sendable {
             text: body.text
         )
         broadcast.send(notice)
+        node.scope.notices.send(notice)
         guard case .event(let session, _) = body.subject else { return }
         node.registry.hubs.first { $0.id == session }?.observers.notices.send(notice)
     }
@@ -122,7 +126,7 @@ package struct NoticeRouter: Sendable {
     ) -> String {
         let name = named(sender)
         guard case .event(let session, let participant) = subject,
-            let doer = node.participants(of: session).first(where: {
+            let doer = node.participants(of: node.key(of: session)).first(where: {
                 $0.participantID == participant
             }),
             doer.node != sender.node

@@ -4,39 +4,41 @@ public import MeshWire
 
 /// The nodes that share a room secret, with one replicated state.
 ///
-/// A handle: cheap, sendable, and still safe to use when the node has left the room.
+/// A handle belongs to one membership. Once the node has left the room, its calls throw, its
+/// properties are empty and its sequences finish, even if the node enters the same room again.
 public struct Room: Sendable {
     /// The node that is a member.
     public let node: Node
     /// The name people gave the room; empty if this node has not learned it yet.
     public let name: String
+    let membership: MembershipID
 
     /// The members, those that are away too, sorted by name.
     public var members: [Member] {
-        get async { await node.members }
+        get async { await node.read(in: membership) { $0.members } ?? [] }
     }
 
     /// The installed view: its epoch, leader, and whether it takes writes.
     public var view: RoomView? {
-        get async { await node.roomView }
+        get async { await node.read(in: membership) { $0.roomView } }
     }
 
     /// The sessions, oldest first.
     public var sessions: [Session] {
-        get async { await node.sessions }
+        get async { await node.read(in: membership) { $0.sessions } ?? [] }
     }
 
     /// What a merge after a split could not join and nobody has acknowledged, from this node's own
     /// state: by session, subject and key.
     public var conflicts: [Conflict] {
-        get async { await node.conflicts }
+        get async { await node.read(in: membership) { $0.conflicts } ?? [] }
     }
 
     /// The number of losing values that did not fit in ``conflicts`` since the room was created.
     ///
     /// The list holds 1,024 conflicts, 256 losing values for each, and 1 MiB in total.
     public var unlistedConflicts: Int {
-        get async { await node.unlistedConflicts }
+        get async { await node.read(in: membership) { $0.unlistedConflicts } ?? 0 }
     }
 
     /// Settles a conflict for the whole room: it was seen and needs no memory any more.
@@ -47,14 +49,16 @@ public struct Room: Sendable {
     /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/noConflict`` if there is none about this or
     ///   somebody settled it before; of another kind if the room did not answer.
     public func acknowledge(_ conflict: Conflict) async throws(HuddleError) {
-        try await node.acknowledge(conflict.session, conflict.subject, conflict.key)
+        try await node.act(in: membership) { node throws(HuddleError) in
+            try await node.acknowledge(conflict.session, conflict.subject, conflict.key)
+        }
     }
 
-    /// What happens in the room from now on.
+    /// What happens in the room from now on, up to ``RoomUpdate/left``.
     ///
     /// A reader more than 1,024 updates behind loses the oldest.
     public func updates() async -> MailboxSequence<RoomUpdate> {
-        await node.updates()
+        await node.read(in: membership) { $0.scope.updates.subscribe() } ?? .finished
     }
 
     /// Opens an invitation for one guest.
@@ -62,7 +66,9 @@ public struct Room: Sendable {
     /// Throws `tooManyInvites` above 64. It ends when used, after ten minutes, or after five wrong
     /// guesses.
     public func invite() async throws(HuddleError) -> Invite {
-        try await node.invite(uses: 1, lifetime: nil)
+        try await node.act(in: membership) { node throws(HuddleError) in
+            try await node.invite(uses: 1, lifetime: nil)
+        }
     }
 
     /// Opens an invitation for 1 to 1,000 guests that lasts from 1 s to 30 days.
@@ -72,23 +78,27 @@ public struct Room: Sendable {
         uses: Int,
         lifetime: Duration = .seconds(600)
     ) async throws(HuddleError) -> Invite {
-        try await node.invite(uses: uses, lifetime: lifetime)
+        try await node.act(in: membership) { node throws(HuddleError) in
+            try await node.invite(uses: uses, lifetime: lifetime)
+        }
     }
 
     /// This node's open invitations, oldest first, with their remaining uses and time.
     public var invites: [Invite] {
-        get async { await node.invites }
+        get async { await node.read(in: membership) { $0.invites } ?? [] }
     }
 
     /// Closes one invitation, if it is still open.
     public func close(_ invite: Invite) async {
-        guard await node.invites.contains(where: { $0.code == invite.code }) else { return }
-        await node.closeInvites(slot: invite.slot)
+        await node.read(in: membership) { node -> Void in
+            guard node.invites.contains(where: { $0.code == invite.code }) else { return }
+            node.closeInvites(slot: invite.slot)
+        }
     }
 
     /// Closes every open invitation.
     public func closeInvites() async {
-        await node.closeInvites()
+        await node.read(in: membership) { $0.closeInvites() }
     }
 
     /// Starts a session and joins it.
@@ -109,26 +119,25 @@ public struct Room: Sendable {
         var blueprint = SessionBlueprint(activity: Activity(identifier: activity, payload: payload))
         blueprint.options.capacity = UInt8(clamping: capacity)
         blueprint.leadMode = canSwitchLead ? .switchable : .fixed
-        let id = await node.newSessionID()
-        return try await node.startSession(id, blueprint)
+        return try await node.startSession(blueprint, in: membership)
     }
 
     /// The session of this name that a room has once: joined here, and started if it is not there.
     ///
     /// Its identifier is made of its name, so two nodes that start it at once start the same one.
-    /// `name` has 1 to 15 bytes.
+    /// `name` has 1 to 248 bytes of UTF-8.
     public func standingSession(_ name: String) async throws(HuddleError) -> Session {
-        try await node.standingSession(name)
+        try await node.standingSession(name, in: membership)
     }
 
     /// The standing session every member's node is in from the start; for what belongs to the room itself.
     public var shared: Session {
-        Session(id: SessionID(standing: Node.sharedSessionName), node: node)
+        Session(SessionKey(id: .shared, membership: membership), node: node)
     }
 
     /// The rule that the room follows when its members lose sight of each other.
     public var policy: PartitionPolicy {
-        get async { await node.partitionPolicy }
+        get async { await node.read(in: membership) { $0.partitionPolicy } ?? .available }
     }
 
     /// Makes the members in reach the room, by a person's word, where those with the weight are gone.
@@ -137,7 +146,9 @@ public struct Room: Sendable {
     /// all, both sides are merged, theirs wins, and what cannot be joined is in ``conflicts``. Answers at
     /// once; the view that follows is told as ``RoomUpdate/view(_:)``. No effect in a primary view.
     public func adoptPrimary() async throws(HuddleError) {
-        try await node.adoptPrimary()
+        try await node.act(in: membership) { node throws(HuddleError) in
+            try node.adoptPrimary()
+        }
     }
 
     /// Removes a member and its programs for good, whether or not it is online.
@@ -147,15 +158,18 @@ public struct Room: Sendable {
     ///
     /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/refused`` for this node or an unknown key.
     public func remove(_ member: NodeID) async throws(HuddleError) {
-        try await node.remove(member)
+        try await node.act(in: membership) { node throws(HuddleError) in
+            try await node.remove(member)
+        }
     }
 
     /// Leaves the room for good: its keys are forgotten and its file is removed.
     ///
     /// A durable node keeps its database while the other durable members are out of reach, so that
-    /// a later invitation can bring its last writes back.
+    /// a later invitation can bring its last writes back. The call ignores cancellation. Repeating it
+    /// is harmless, but throws `noRoom` once the node is entering or in another room.
     public func leave() async throws(HuddleError) {
-        try await node.leaveRoom()
+        try await node.leaveRoom(of: membership)
     }
 }
 

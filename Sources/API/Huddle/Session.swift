@@ -6,7 +6,8 @@ public import MeshWire
 
 /// One activity running in a room: participants, messages, values.
 ///
-/// A handle: cheap, sendable, and still safe to use when the session or the room is gone.
+/// A handle belongs to one membership of one room. Once the session has ended or the node has left
+/// that room, its calls throw, its properties are empty and its sequences finish.
 public final class Session: Identifiable, Sendable {
     /// The same on every node.
     public let id: SessionID
@@ -14,12 +15,15 @@ public final class Session: Identifiable, Sendable {
     public let node: Node
     /// The session's shared values.
     public let values: Values
+    let key: SessionKey
 
-    package init(id: SessionID, node: Node) {
-        self.id = id
-        self.node = node
-        values = Values(session: id, node: node)
+    init(_ key: SessionKey, node: Node) {
+        (id, self.key, self.node) = (key.id, key, node)
+        values = Values(session: key, node: node)
     }
+
+    /// A handle for a session of the room that the node is in now.
+    package convenience init(id: SessionID, node: Node) { self.init(node.key(of: id), node: node) }
 
     // MARK: Membership
 
@@ -28,12 +32,12 @@ public final class Session: Identifiable, Sendable {
     /// Harmless if joined already. Throws `refused` if the session is locked, full or bans this node, `noSession` if it ended.
     @discardableResult
     public func join() async throws(HuddleError) -> Participant {
-        try await node.joinSession(id)
+        try await node.joinSession(key)
     }
 
-    /// Stops being a participant; harmless if not joined.
+    /// Stops being a participant; harmless if not joined. It ignores cancellation.
     public func leave() async throws(HuddleError) {
-        try await node.leaveSession(id)
+        try await node.leaveSession(key)
     }
 
     /// Makes the session be offered to this process once more, after it was left: a new participation, under
@@ -41,48 +45,66 @@ public final class Session: Identifiable, Sendable {
     ///
     /// A participation that goes on ends first. Throws `noSession` if the session is over.
     public func rejoin() async throws(HuddleError) {
-        try await node.offerAgain(id)
+        try await node.offerAgain(key)
     }
 
-    /// Ends the session for all.
+    /// Ends the session for all. It ignores cancellation.
     public func end() async throws(HuddleError) {
-        try await node.endSession(id)
+        try await node.endSession(key)
+    }
+
+    /// Leaves or ends the session now if the room can take that, and otherwise as soon as it can.
+    ///
+    /// Returns whether it is done. Throws if the room refuses.
+    package func finishWhenPossible(forAll: Bool) async throws(HuddleError) -> Bool {
+        do {
+            if forAll { try await end() } else { try await leave() }
+            return true
+        } catch {
+            guard [.notPrimary, .suspended, .timedOut].contains(error.kind) else { throw error }
+        }
+        await node.withHub(of: key) { hub, node in
+            guard hub.participation.local != nil else { return }
+            hub.participation.owedCommand = forAll ? .endSession(isExpiry: false) : .leave
+            node.submitOwedCommand(of: hub)
+        }
+        return false
     }
 
     /// This node's own participant, once joined.
     public var localParticipant: Participant? {
-        get async { await node.localParticipant(of: id) }
+        get async { await node.localParticipant(of: key) }
     }
 
     /// Everybody joined, in the order of their joins; empty once the session has ended.
     public var participants: [Participant] {
-        get async { await node.participants(of: id) }
+        get async { await node.participants(of: key) }
     }
 
     /// Changes of participants and lead from now on, in the order of the room's log.
     ///
     /// A reader more than 4,096 changes behind loses the oldest; ``participants`` has the whole.
     public func participantChanges() async -> MailboxSequence<ParticipantChange> {
-        await node.withHub(of: id) { hub, _ in hub.observers.participants.subscribe() }
+        await node.withHub(of: key) { hub, _ in hub.observers.participants.subscribe() }
     }
 
     // MARK: Lead
 
     /// The participant that leads, a role given by people and inherited after a crash.
     public var lead: Participant? {
-        get async { await node.lead(of: id) }
+        get async { await node.lead(of: key) }
     }
 
     /// Gives the lead to another participant.
     ///
     /// Throws `refused` unless this node's participant has it and the other is present.
     public func giveLead(to participant: ParticipantID) async throws(HuddleError) {
-        _ = try await node.submit(.giveLead(to: participant), session: id)
+        _ = try await node.submit(.giveLead(to: participant), session: key)
     }
 
     /// Takes the lead, in a session whose lead can be switched.
     public func takeLead() async throws(HuddleError) {
-        _ = try await node.submit(.takeLead, session: id)
+        _ = try await node.submit(.takeLead, session: key)
     }
 
     // MARK: Messages
@@ -91,8 +113,8 @@ public final class Session: Identifiable, Sendable {
     ///
     /// Waits as `confirm` says; to wait for acceptance is the back-pressure that keeps a fast sender
     /// within what its slowest recipient takes; up to 2 MiB of a node count as accepted in advance, each
-    /// message with 1 KiB more than it has. Cancelling before acceptance gives the message up;
-    /// afterwards it ends the wait only.
+    /// message with 1 KiB more than it has. A cancelled send throws `cancelled` if nobody
+    /// will get the message. Otherwise it throws `deadlineExceeded`, and the message stays on its way.
     ///
     /// - Parameters:
     ///   - payload: The application's bytes, at most 16 MiB less 17 bytes.
@@ -150,7 +172,11 @@ public final class Session: Identifiable, Sendable {
         let oversized: Int? = payloads.firstIndex { $0.count > OutboundMessage.byteLimit }
         if let oversized { message.payloads.removeSubrange(oversized...) }
         if !message.payloads.isEmpty {
-            try await node.send(message, until: confirm == .accepted ? .accepted : .finished)
+            try await node.send(
+                message,
+                in: key.membership,
+                until: confirm == .accepted ? .accepted : .finished
+            )
         }
         if let oversized {
             throw .tooLarge(size: payloads[oversized].count, limit: OutboundMessage.byteLimit)
@@ -176,7 +202,7 @@ public final class Session: Identifiable, Sendable {
         message.recipients = recipients.inner
         message.key = key
         message.latest = latest
-        try await node.send(message, until: .accepted)
+        try await node.send(message, in: self.key.membership, until: .accepted)
     }
 
     /// Returns a new reader of a channel, starting at the first message that no reader has taken.
@@ -188,22 +214,22 @@ public final class Session: Identifiable, Sendable {
         on channel: String = "",
         mode: DeliveryMode = .reliable
     ) async -> MailboxSequence<Message> {
-        await node.withHub(of: id) { hub, _ in
+        await node.withHub(of: key) { hub, _ in
             hub.queue(Channel(channel, lane: mode.lane)).subscribe()
         }
     }
 
-    /// The failures of sends that had already returned, because they were `.accepted` or cancelled.
+    /// The failures of sends that had already returned, because they were `.accepted`, posted or cancelled.
     ///
     /// One error may stand for several consecutive messages. The newest 256 are kept for a late reader.
     public var deliveryFailures: MailboxSequence<MessengerError> {
-        get async { await node.withHub(of: id) { hub, _ in hub.failures.broadcast.subscribe() } }
+        get async { await node.withHub(of: key) { hub, _ in hub.failures.broadcast.subscribe() } }
     }
 
     /// Names a participant each time that sends start waiting for it to read.
     public var backPressure: MailboxSequence<BackPressure> {
         get async {
-            await node.withHub(of: id) { hub, _ in hub.observers.backPressure.subscribe() }
+            await node.withHub(of: key) { hub, _ in hub.observers.backPressure.subscribe() }
         }
     }
 }

@@ -5,9 +5,10 @@ public import MeshWire
 public enum SessionEvent: Sendable, Equatable {
     /// This node is a participant.
     case joined(Participant)
-    /// This node is a participant and the room takes no writes: too few of its members are in reach.
+    /// This node is out of touch with the session: the room is suspended here, or others have
+    /// dropped this participant after the grace period and sent messages without it.
     case away
-    /// The room takes writes again.
+    /// This node is in touch again. It may have missed messages; ``Session/state()`` catches up.
     case back
     /// The session has another activity.
     case activityChanged(SessionActivity)
@@ -154,18 +155,18 @@ extension Session {
 
     /// What the participants do together; `nil` once the session has ended.
     public var activity: SessionActivity? {
-        get async { await node.state(of: id).map { SessionActivity($0.activity) } }
+        get async { await node.state(of: key).map { SessionActivity($0.activity) } }
     }
 
     /// Capacity, lock and life; `nil` once the session has ended.
     public var options: Options? {
-        get async { await node.state(of: id).map { Options($0.options, $0.lifetime) } }
+        get async { await node.state(of: key).map { Options($0.options, $0.lifetime) } }
     }
 
     /// Whether this process started the session; `false` once it has ended.
     public var isLocallyInitiated: Bool {
         get async {
-            await node.withHub(of: id) { hub, _ in hub.update?.isLocallyInitiated == true }
+            await node.withHub(of: key) { hub, _ in hub.info?.isLocallyInitiated == true }
         }
     }
 
@@ -174,7 +175,7 @@ extension Session {
     /// Of several at once the one that the room's log has last stays. Throws `notJoined`, `tooLarge`, or
     /// `refused` if the session's rules say no.
     public func replaceActivity(_ activity: SessionActivity) async throws(HuddleError) {
-        _ = try await node.submit(.setActivity(activity.inner), session: id)
+        _ = try await node.submit(.setActivity(activity.inner), session: key)
     }
 
     // MARK: Rules
@@ -183,21 +184,21 @@ extension Session {
     ///
     /// Throws `refused` unless ``Options/mayLock`` lets this node.
     public func setCapacity(_ capacity: Int) async throws(HuddleError) {
-        try await node.set({ $0.capacity = UInt8(clamping: capacity) }, of: id)
+        try await node.set({ $0.capacity = UInt8(clamping: capacity) }, of: key)
     }
 
     /// Lets nobody else join.
     ///
     /// Throws `refused` unless ``Options/mayLock`` lets this node.
     public func lock() async throws(HuddleError) {
-        try await node.set({ $0.isLocked = true }, of: id)
+        try await node.set({ $0.isLocked = true }, of: key)
     }
 
     /// Lets others join again.
     ///
     /// Throws `refused` unless ``Options/mayLock`` lets this node.
     public func unlock() async throws(HuddleError) {
-        try await node.set({ $0.isLocked = false }, of: id)
+        try await node.set({ $0.isLocked = false }, of: key)
     }
 
     /// Takes a participant out, which may join again; `note` of at most 256 bytes tells it why.
@@ -207,7 +208,7 @@ extension Session {
         _ participant: ParticipantID,
         note: String = ""
     ) async throws(HuddleError) {
-        _ = try await node.submit(.remove(participant, isBan: false, note: note), session: id)
+        _ = try await node.submit(.remove(participant, isBan: false, note: note), session: key)
     }
 
     /// Takes a participant out and keeps its node from joining again, for the life of the session.
@@ -217,7 +218,7 @@ extension Session {
         _ participant: ParticipantID,
         note: String = ""
     ) async throws(HuddleError) {
-        _ = try await node.submit(.remove(participant, isBan: true, note: note), session: id)
+        _ = try await node.submit(.remove(participant, isBan: true, note: note), session: key)
     }
 
     /// What happens to this node's part in the session, from how it stands now to its end.
@@ -226,8 +227,8 @@ extension Session {
     /// once if the session has ended. To join again is another participation with events of its own.
     public var events: MailboxSequence<SessionEvent> {
         get async {
-            await node.withHub(of: id) { hub, _ in
-                guard hub.update != nil else {
+            await node.withHub(of: key) { hub, _ in
+                guard hub.info != nil else {
                     return Broadcast(capacity: 1).subscribe(startingWith: [
                         .invalidated(hub.end ?? .joinRefused(.unknownSession))
                     ])
@@ -242,16 +243,16 @@ extension Session {
     /// The identifier that this node's participant has or, before the join, will have; `nil` without a
     /// room.
     package var localParticipantID: ParticipantID? {
-        get async { await node.localParticipantID(of: id) }
+        get async { await node.localParticipantID(of: key) }
     }
 }
 
 extension Room {
     /// The sessions that run, oldest first, and those that begin from now on.
     ///
-    /// Goes on after the node has left the room, and ends with the node. A reader more than 1,024 sessions
-    /// behind loses the oldest.
+    /// Unlike other sequences, it goes on with the sessions of later rooms, and ends with the node. A
+    /// reader more than 1,024 sessions behind loses the oldest.
     public func sessionUpdates() async -> MailboxSequence<SessionUpdate> {
-        await node.sessionUpdates()
+        await node.read(in: membership) { $0.sessionUpdates() } ?? .finished
     }
 }

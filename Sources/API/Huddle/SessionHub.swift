@@ -18,9 +18,13 @@ final class SessionHub {
         var provider: (@Sendable () async -> [UInt8])?
         var decider: (@Sendable (Move) async -> MoveDecision)?
         var isDeciding: Bool = false
+        /// The tasks that wait for the answer to a proposal.
+        var proposingTasks: [RequestID: TaskID] = [:]
         var local: Participant?
         /// The random part of the next join, drawn early so that the participant's ID is known.
         var nonce: UInt64?
+        /// A leave or an end that the room could not take, and that is retried with each view.
+        var owedCommand: RoomCommand?
     }
 
     /// What ends with the session.
@@ -29,14 +33,24 @@ final class SessionHub {
         let values: Broadcast<ValueChange> = Broadcast(capacity: 4096)
         let notices: Broadcast<Notice> = Broadcast(capacity: 256)
         let backPressure: Broadcast<BackPressure> = Broadcast(capacity: 256)
+        let hosts: Broadcast<HostChange> = Broadcast(capacity: 64)
+        var lastHost: HostChange?
         var latest: [(name: String, changes: Broadcast<LatestChange>)] = []
     }
 
-    let id: SessionID
+    /// A ``SessionUpdate`` without its handle, which would keep the node alive.
+    struct Info {
+        let slot: String
+        var activity: SessionActivity
+        let initiator: NodeID
+        let isLocallyInitiated: Bool
+    }
+
+    let key: SessionKey
     let failures: FailureLog = FailureLog()
     private(set) var failureSink: FailureSink?
     /// The session as the application last saw it; `nil` before its start and after its end.
-    var update: SessionUpdate?
+    var info: Info?
     private(set) var end: GroupSessionError?
     /// Why the last local participation ended.
     private(set) var invalidation: GroupSessionError?
@@ -48,18 +62,35 @@ final class SessionHub {
     private var queueIndices: [Channel: Int] = [:]
     /// Where each stream's messages go; emptied when a queue is replaced or a participant changes.
     private var routes: [UInt64: (queue: SharedReadQueue, sender: Sender)] = [:]
+    /// The number of queues at which the unused ones are removed next.
+    private var queueLimit: Int = 1024
     private var previousLocal: ParticipantID?
     private let scheduler: ReadScheduler
 
-    init(_ id: SessionID, scheduler: ReadScheduler) {
-        self.id = id
+    init(_ key: SessionKey, scheduler: ReadScheduler) {
+        self.key = key
         self.scheduler = scheduler
         failureSink = FailureSink(failures)
     }
 
+    var id: SessionID { key.id }
+
     // After the end these are temporaries, so that a late subscription finishes at once.
     var participation: Participation { liveParticipation ?? Participation() }
     var observers: Observers { liveObservers ?? Observers() }
+
+    func update(on node: Node, isAgain: Bool = false) -> SessionUpdate? {
+        info.map {
+            SessionUpdate(
+                session: Session(key, node: node),
+                slot: $0.slot,
+                activity: $0.activity,
+                initiator: $0.initiator,
+                isLocallyInitiated: $0.isLocallyInitiated,
+                isAgain: isAgain
+            )
+        }
+    }
 
     /// Returns a channel's queue; `renewing` replaces one that ended with an earlier participation.
     func queue(_ channel: Channel, renewing: Bool = false) -> SharedReadQueue {
@@ -72,10 +103,18 @@ final class SessionHub {
         if let index {
             (queues[index].queue, routes) = (queue, [:])
         } else {
+            if queues.count >= queueLimit { removeUnusedQueues() }
             queueIndices[channel] = queues.count
             queues.append((channel, queue))
         }
         return queue
+    }
+
+    /// Forgets the channels that have neither a reader nor a message.
+    private func removeUnusedQueues() {
+        queues.removeAll { $0.channel.kind == .application && $0.queue.update(\.isUnused) }
+        queueIndices = Dictionary(uniqueKeysWithValues: zip(queues.map(\.channel), queues.indices))
+        (routes, queueLimit) = ([:], max(1024, 2 * queues.count))
     }
 
     func receive(_ batch: MessageBatch, on node: isolated Node) {
@@ -113,16 +152,16 @@ final class SessionHub {
         case .participantAway(_, let who): publish(.away(node.participant(who)))
         case .participantLeft(_, let who, let reason):
             // A merge can remove a participant and restore it in one step.
-            if who.process == node.engine.process, node.state(of: id)?.participant(who.id) == nil {
-                node.sends.setOpen(id, false)
+            if who.process == node.engine.process, node.state(of: key)?.participant(who.id) == nil {
+                node.sends.close(id)
                 invalidate(
-                    GroupSessionError(reason, of: who.id, in: node.state(of: id)) {
+                    GroupSessionError(reason, of: who.id, in: node.state(of: key)) {
                         node.participant($0)
                     }
                 )
             }
             publish(.left(node.participant(who)))
-        case .leadChanged: publish(.lead(node.lead(of: id)))
+        case .leadChanged: publish(.lead(node.lead(of: key)))
         case .valueChanged(_, let key, let value, _):
             observers.values.send(ValueChange(key: key, value: value.flatMap(Value.init)))
         case .logAppended(_, let record):
@@ -139,12 +178,12 @@ final class SessionHub {
             participation.attachments.send(attachments)
             participation.journal.send(.removed(removed))
         case .activityChanged(_, let activity):
-            update?.activity = SessionActivity(activity)
+            info?.activity = SessionActivity(activity)
             participation.events.send(.activityChanged(SessionActivity(activity)))
         case .optionsChanged(_, let options):
             participation.events.send(
                 .optionsChanged(
-                    Session.Options(options, node.state(of: id)?.lifetime ?? .untilEmpty)
+                    Session.Options(options, node.state(of: key)?.lifetime ?? .untilEmpty)
                 )
             )
         default: break
@@ -169,7 +208,7 @@ final class SessionHub {
     func finish(_ reason: GroupSessionError) {
         end = reason
         invalidate(reason)
-        (update, liveObservers, failureSink, attachments) = (nil, nil, nil, [])
+        (info, liveObservers, failureSink, attachments) = (nil, nil, nil, [])
     }
 
     private func noteJoin(_ who: MeshSession.Participant, on node: isolated Node) {
@@ -181,7 +220,7 @@ final class SessionHub {
         }
         let local: Participant = node.participant(who)
         (participation.local, participation.nonce, previousLocal) = (local, nil, who.id)
-        node.sends.setOpen(id, !node.isStopped)
+        if !node.isStopped { node.sends.open(key) }
         participation.events.send(.joined(local))
     }
 }

@@ -8,33 +8,50 @@ final class SessionRegistry {
     let scheduler: ReadScheduler
     /// In the order in which the sessions started.
     private(set) var hubs: [SessionHub] = []
+    /// Whether the node has stopped.
+    private(set) var isClosed: Bool = false
 
+    private let memberships: MembershipCounter
     /// Kept for readers that arrive after the end.
     private var ended: [SessionHub] = []
-    private var isClosed: Bool = false
 
-    init(scheduler: ReadScheduler) { self.scheduler = scheduler }
+    init(_ memberships: MembershipCounter, scheduler: ReadScheduler) {
+        self.memberships = memberships
+        self.scheduler = scheduler
+    }
 
     deinit { close() }
 
+    /// The hub of a session in the current room.
     subscript(id: SessionID) -> SessionHub {
-        if let hub = hubs.first(where: { $0.id == id }) ?? ended.first(where: { $0.id == id }) {
+        self[SessionKey(id: id, membership: memberships.current)]
+    }
+
+    /// The hub of a session; for one that is not running, its sequences finish at once.
+    subscript(key: SessionKey) -> SessionHub {
+        if let hub = hubs.first(where: { $0.key == key }) ?? ended.first(where: { $0.key == key }) {
             return hub
         }
-        let hub = SessionHub(id, scheduler: scheduler)
-        if isClosed { hub.finish(.roomLeft) } else { hubs.append(hub) }
+        let hub: SessionHub = SessionHub(key, scheduler: scheduler)
+        if isClosed || key.membership != memberships.current {
+            hub.finish(.roomLeft)
+        } else if key.id == .shared {
+            // A suspended room hands out this session's handle before it can start the session.
+            hubs.append(hub)
+        } else {
+            hub.finish(.joinRefused(.unknownSession))
+        }
         return hub
     }
 
-    func start(_ update: SessionUpdate) {
-        ended.removeAll { $0.id == update.session.id }
-        let hub: SessionHub = self[update.session.id]
-        hub.update = update
+    func start(_ id: SessionID, _ info: SessionHub.Info, on node: Node) {
+        let key: SessionKey = node.key(of: id)
+        ended.removeAll { $0.key == key }
+        let hub: SessionHub = hubs.first { $0.key == key } ?? SessionHub(key, scheduler: scheduler)
+        hub.info = info
         hubs = hubs.filter { $0 !== hub } + [hub]
         // A subscriber may remember the session from an earlier stay in the room.
-        var offer: SessionUpdate = update
-        offer.isAgain = true
-        updates.send(offer)
+        if let update = hub.update(on: node, isAgain: true) { updates.send(update) }
     }
 
     /// Ends one session, or all if `id` is `nil`.
@@ -46,9 +63,6 @@ final class SessionRegistry {
         hubs.removeAll { $0.end != nil }
     }
 
-    /// Forgets the ended sessions, whose IDs may be valid again in the next room.
-    func forgetEnded() { ended = [] }
-
     func close() {
         isClosed = true
         end(nil, .roomLeft)
@@ -59,11 +73,14 @@ final class SessionRegistry {
 extension Node {
     /// Runs `body` on the node's thread with a session's hub.
     func withHub<Value: Sendable>(
-        of session: SessionID,
+        of session: SessionKey,
         _ body: @Sendable (SessionHub, isolated Node) -> Value
     ) -> Value {
         body(registry[session], self)
     }
 
-    func state(of session: SessionID) -> RoomSession? { engine.room?.session(session) }
+    /// The replicated state of a session; `nil` once it or its membership has ended.
+    func state(of session: SessionKey) -> RoomSession? {
+        isCurrent(session.membership) ? engine.room?.session(session.id) : nil
+    }
 }

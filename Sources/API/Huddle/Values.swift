@@ -7,7 +7,7 @@ import MeshWire
 /// A write is known to every member in the same order; late joiners read them all. Keys have 1 to 256
 /// bytes, values at most 16 KiB, a session 1,024 keys and 1 MiB.
 public struct Values: Sendable {
-    let session: SessionID
+    let session: SessionKey
     let node: Node
 
     /// What must hold for a write to happen.
@@ -73,8 +73,11 @@ public struct Values: Sendable {
 
     /// The value of a key, no older than this call (linearizable).
     public func current(_ key: String) async throws(HuddleError) -> Value? {
-        try await node.catchUp()
-        return await self[key]
+        try await node.act(in: session.membership) { node throws(HuddleError) in
+            try await node.catchUp()
+            try node.require(session.membership)
+            return node.state(of: session)?.values[key].flatMap(Value.init)
+        }
     }
 
     /// Every key and value of this node's own state, sorted by key.

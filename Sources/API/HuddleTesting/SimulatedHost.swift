@@ -18,6 +18,7 @@ package struct SimulatedHost: Sendable {
         _ configuration: NodeConfiguration,
         index: Int,
         incarnation: Int = 0,
+        disk: MemoryDisk? = nil,
         in simulation: Simulation
     ) async throws(HuddleError) {
         core = simulation.network.core
@@ -30,23 +31,20 @@ package struct SimulatedHost: Sendable {
             "node",
             UInt64(index | incarnation << 16)
         )
-        let place: SimulatedPlace = SimulatedPlace(
+        var place: SimulatedPlace = SimulatedPlace(
             loop: EventLoop(backend: loop),
             port: link,
             secrets: SeededSecrets(seed: draws.next()),
             unixOrigin: Simulation.unixOrigin
         )
+        place.disk = disk
         node = try await Node.start(configuration, in: place)
         link.attach(node)
     }
 
     /// Holds back the node's datagrams, timers and tasks, as if its process were stopped.
     package func pause(for duration: Duration) {
-        loop.suspend()
-        Task { [core, loop] in
-            await core.sleep(until: core.now + duration)
-            loop.resume()
-        }
+        loop.suspend(until: core.now + duration)
     }
 
     /// Runs `body`, and waits for it unless the node is paused.

@@ -15,6 +15,7 @@ final class SimulatedLoop: LoopBackend {
         var lastToken: UInt64 = 0
         /// What happened to the node since it was suspended, if it is.
         var backlog: [@Sendable () -> Void]?
+        var suspensionEnd: Instant = .zero
     }
 
     private let core: SimulationCore
@@ -44,7 +45,18 @@ final class SimulatedLoop: LoopBackend {
 
     var isSuspended: Bool { state.withLock { $0.backlog != nil } }
 
-    func suspend() { state.withLock { $0.backlog = $0.backlog ?? [] } }
+    /// Suspends the node until `end`, or until a longer suspension is over.
+    func suspend(until end: Instant) {
+        state.withLock { state in
+            state.suspensionEnd = state.backlog == nil ? end : max(state.suspensionEnd, end)
+            state.backlog = state.backlog ?? []
+        }
+        core.plan(.resumption(self), at: end)
+    }
+
+    func resumeIfDue() {
+        if state.withLock({ $0.suspensionEnd <= core.now }) { resume() }
+    }
 
     func resume() {
         for work in state.withLock({ $0.backlog.take() }) ?? [] { core.add(.call(work)) }
@@ -78,7 +90,9 @@ final class SimulatedLoop: LoopBackend {
     }
 
     /// The end of a turn, where the node sends what it has to send.
-    func endTurn() { turnHandlers.call() }
+    func endTurn() {
+        if !postpone({ self.core.touch(self) }) { turnHandlers.call() }
+    }
 
     // MARK: Timers
 

@@ -50,10 +50,22 @@ public struct SimulatedNetwork: Sendable {
     /// Participants that no group names are one more group together, so `partition([a])` cuts `a` off.
     public func partition(_ groups: [SimulatedParticipant]...) {
         let groups = groups.map { $0.map(\.index) }
-        core.faults { $0.partition = Partition(groups: groups) }
+        core.faults { $0.partition = Partition(groups: groups, cuts: $0.partition.cuts) }
     }
 
-    /// Ends every partition; loss and delay stay.
+    /// Drops everything that `sender` sends to `receiver`; the other direction keeps working.
+    ///
+    /// The two may still reach each other through a third participant.
+    public func cut(from sender: SimulatedParticipant, to receiver: SimulatedParticipant) {
+        core.faults { faults in
+            faults.partition = Partition(
+                groups: faults.partition.groups,
+                cuts: faults.partition.cuts + [.init(from: sender.index, to: receiver.index)]
+            )
+        }
+    }
+
+    /// Ends every partition and cut; loss and delay stay.
     public func heal() {
         core.faults { $0.partition = Partition() }
     }

@@ -13,15 +13,26 @@ public final class SimulatedParticipant: Sendable {
     /// The participant's node.
     public let node: Node
 
-    let index: Int
+    let machine: Machine
+    var index: Int { machine.index }
+    private let host: SimulatedHost
     private let core: SimulationCore
     private let closures = Mutex(0)
     private let gone = Mutex(false)
 
-    init(name: String, index: Int, node: Node, core: SimulationCore) {
+    /// What a participant passes on to the one that restarts it.
+    struct Machine: Sendable {
+        let index: Int
+        let disk: MemoryDisk
+        /// How often a node was started on it before.
+        var incarnation: Int = 0
+    }
+
+    init(name: String, on machine: Machine, host: SimulatedHost, core: SimulationCore) {
         self.name = name
-        self.index = index
-        self.node = node
+        self.machine = machine
+        self.host = host
+        node = host.node
         self.core = core
     }
 
@@ -71,23 +82,40 @@ public final class SimulatedParticipant: Sendable {
         return try await task.value
     }
 
-    /// Says farewell and stops the node, as a program that ends; it can not come back.
+    /// Tells the room and stops the node, like a program that exits.
     public func stop() async throws {
         try await run { [self] in await node.stop() }
         unplug()
     }
 
-    /// Ends the node without a word, as a machine whose plug is pulled.
+    /// Ends the node without telling the room, like a process that is killed.
     ///
     /// Its own program sees its sessions end; the others find out by its silence.
-    public func crash() async {
-        unplug()
-        await node.crash()
+    public func crash() async { await halt(losingWrites: false) }
+
+    /// Crashes the node, and loses the writes that its disk has not synced yet.
+    public func cutPower() async { await halt(losingWrites: true) }
+
+    /// Freezes the node for a while of virtual time, like a process that is stopped and continued.
+    ///
+    /// Datagrams, timers and the program's calls to the node wait until then. The program's other
+    /// work goes on.
+    public func pause(for duration: Duration) {
+        if !isGone { host.pause(for: duration) }
     }
 
-    private func unplug() {
-        gone.withLock { $0 = true }
-        core.unplug(index)
+    private func halt(losingWrites: Bool) async {
+        guard unplug() else { return }
+        await node.crash()
+        machine.disk.settle(losingWrites: losingWrites)
+    }
+
+    /// Returns whether it was connected; afterwards its address may belong to its successor.
+    @discardableResult
+    private func unplug() -> Bool {
+        guard !gone.withLock({ exchange(&$0, with: true) }) else { return false }
+        host.unplug()
+        return true
     }
 
     /// Whether it was stopped or crashed.

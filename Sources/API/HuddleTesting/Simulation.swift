@@ -1,4 +1,4 @@
-import Huddle
+public import Huddle
 import MeshFaults
 import MeshWire
 import Synchronization
@@ -43,6 +43,7 @@ public final class Simulation: Sendable {
     }
 
     private let core: SimulationCore
+    private let policy: PartitionPolicy
     private let state = Mutex(State())
 
     /// Seconds since 1970 at the simulation's beginning; any recent time would do.
@@ -57,9 +58,15 @@ public final class Simulation: Sendable {
     /// A simulation without participants; the same seed gives the same run again.
     public convenience init(seed: UInt64) { self.init(seed: seed, isOrdered: false) }
 
+    /// A simulation whose room follows `policy` during partitions.
+    public convenience init(seed: UInt64, policy: PartitionPolicy) {
+        self.init(seed: seed, isOrdered: false, policy: policy)
+    }
+
     /// If `isOrdered`, simultaneous events keep their order, so that a burst arrives as it was sent.
-    package init(seed: UInt64, isOrdered: Bool) {
+    package init(seed: UInt64, isOrdered: Bool, policy: PartitionPolicy = .available) {
         self.seed = seed
+        self.policy = policy
         core = SimulationCore(seed: seed, isOrdered: isOrdered)
         network = SimulatedNetwork(core: core)
         clock = SimulationClock(core: core)
@@ -80,14 +87,48 @@ public final class Simulation: Sendable {
     /// - Returns: The participant, eligible for activities.
     /// - Throws: ``SimulationError/notAdmitted(participant:_:)``, such as while the network is down.
     public func participant(_ name: String) async throws -> SimulatedParticipant {
+        try await participant(name, isDurable: false)
+    }
+
+    /// Adds a participant that stores the room's state on a simulated disk if `isDurable`.
+    ///
+    /// A durable participant is like a node with `useSQLite()`; each sync takes 2 ms.
+    public func participant(_ name: String, isDurable: Bool) async throws -> SimulatedParticipant {
+        try await admit(name) { [self] in try await enter(name, isDurable: isDurable) }
+    }
+
+    /// Starts a participant's machine again, after crashing it if it is still running.
+    ///
+    /// The new node has the same key and address, and resumes the stored room. The old participant
+    /// and its handles stay dead, so start the program again on the returned one.
+    public func restart(_ participant: SimulatedParticipant) async throws -> SimulatedParticipant {
+        try await admit(participant.name) { [self] in
+            let latest: SimulatedParticipant =
+                participants.last { $0.index == participant.index } ?? participant
+            await latest.crash()
+            var machine: SimulatedParticipant.Machine = latest.machine
+            machine.incarnation += 1
+            let successor: SimulatedParticipant = try await start(latest.name, on: machine)
+            state.withLock { $0.participants.append(successor) }
+            _ = try await successor.node.resumeRoom()
+            await successor.conversation.use(successor.node)
+            return successor
+        }
+    }
+
+    /// Runs an entry after the earlier ones, and lets virtual time pass until it is over.
+    private func admit(
+        _ name: String,
+        _ entry: @escaping @Sendable () async throws -> SimulatedParticipant
+    ) async throws -> SimulatedParticipant {
         let goal = core.prepare()
         let core = core
         let task = state.withLock { state in
             let task = GlobalJobs.$simulation.withValue(core) {
-                Task { [self, previous = state.entry] in
+                Task { [previous = state.entry] in
                     defer { core.reach(goal) }
                     _ = await previous?.result
-                    return try await enter(name)
+                    return try await entry()
                 }
             }
             state.entry = task
@@ -107,31 +148,41 @@ public final class Simulation: Sendable {
     /// The participants, in the order in which they entered; those who are gone too.
     public var participants: [SimulatedParticipant] { state.withLock { $0.participants } }
 
-    private func enter(_ name: String) async throws -> SimulatedParticipant {
+    private func start(
+        _ name: String,
+        on machine: SimulatedParticipant.Machine
+    ) async throws -> SimulatedParticipant {
         var places = Places(below: "")
         // Attachments are in memory: a simulation touches no disk.
         places.cache = ""
-        let configuration = NodeConfiguration(name: name, places: places)
-        let index: Int = core.state.withLock { $0.links.count }
-        let node: Node
         do {
-            node = try await SimulatedHost(configuration, index: index, in: self).node
+            let host: SimulatedHost = try await SimulatedHost(
+                NodeConfiguration(name: name, places: places),
+                index: machine.index,
+                incarnation: machine.incarnation,
+                disk: machine.disk,
+                in: self
+            )
+            return SimulatedParticipant(name: name, on: machine, host: host, core: core)
         } catch {
             throw SimulationError.notAdmitted(participant: name, "\(error)")
         }
+    }
+
+    private func enter(_ name: String, isDurable: Bool) async throws -> SimulatedParticipant {
+        let index: Int = core.state.withLock { $0.links.count }
+        let participant: SimulatedParticipant = try await start(
+            name,
+            on: .init(index: index, disk: MemoryDisk(isDurable: isDurable))
+        )
+        let node: Node = participant.node
         let host = await participants.first { !$0.isGone }?.node.room
         do {
             if let host {
                 _ = try await node.join(Invitation(try await host.invite().link))
             } else {
-                _ = try await node.createRoom(named: "simulation")
+                _ = try await node.createRoom(named: "simulation", policy: policy)
             }
-            let participant = SimulatedParticipant(
-                name: name,
-                index: index,
-                node: node,
-                core: core
-            )
             await participant.conversation.use(node)
             for await diagnosis in participant.conversation.eligibilityChanges()
             where diagnosis == nil {

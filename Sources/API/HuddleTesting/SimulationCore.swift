@@ -23,6 +23,7 @@ final class SimulationCore: Sendable {
     enum Event {
         case timer(SimulatedLoop, UInt64)
         case sleeper(UInt64)
+        case resumption(SimulatedLoop)
         case datagram([UInt8], from: SocketAddress, to: SimulatedLink)
     }
 
@@ -232,6 +233,7 @@ final class SimulationCore: Sendable {
         switch event {
         case .timer(let loop, let token)?: loop.fire(token, at: instant)
         case .sleeper(let number)?: wake(number)
+        case .resumption(let loop)?: loop.resumeIfDue()
         case .datagram(let bytes, let sender, let link)?: link.deliver(bytes, from: sender)
         case nil: break
         }

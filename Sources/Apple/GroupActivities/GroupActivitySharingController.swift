@@ -133,6 +133,7 @@ public final class GroupActivityInvitation: Sendable {
             try await room.node.notices.post(
                 subject,
                 title.cut(toBytes: Notice.textLimit),
+                in: room,
                 on: room.node
             )
         } catch {

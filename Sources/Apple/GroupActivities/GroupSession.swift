@@ -87,16 +87,21 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
     public func leave() {
         core.act(for: self) { [writer] session throws(HuddleError) in
             await writer.flush()
-            try await session.leave()
+            _ = try await session.finishWhenPossible(forAll: false)
         }
         core.tell(self, .event(.invalidated(.left)))
     }
 
     /// Ends the session for all.
+    ///
+    /// On a side of a partition that is not primary, it ends for this program now, and for the
+    /// others once that side is primary or has merged.
     public func end() {
-        core.act(for: self) { [writer] session throws(HuddleError) in
+        let listener: any SessionListener = self
+        core.act(for: self) { [core, writer] session throws(HuddleError) in
             await writer.flush()
-            try await session.end()
+            guard try await !session.finishWhenPossible(forAll: true) else { return }
+            core.tell(listener, .event(.invalidated(.ended(by: core.local))))
         }
     }
 

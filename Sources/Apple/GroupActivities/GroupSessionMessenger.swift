@@ -39,7 +39,8 @@ public final class GroupSessionMessenger: Sendable {
     /// on its way.
     ///
     /// Waits until the session is joined, and while earlier messages fill the way. The value is encoded
-    /// before the first wait. Cancelling does not take it back.
+    /// before the first wait. Cancelling does not take it back; it ends the wait with
+    /// `deadlineExceeded`.
     ///
     /// - Parameters:
     ///   - value: At most 262,144 bytes encoded.
@@ -106,9 +107,12 @@ public final class GroupSessionMessenger: Sendable {
         }
     }
 
-    private static func bytes(of value: some Encodable) throws(MessengerError) -> Encoded {
+    private static func bytes<Message: Encodable>(
+        of value: Message
+    ) throws(MessengerError) -> Encoded {
         do {
-            let hash = TypeHash.of(type(of: value))
+            // Readers ask for the declared type, whichever subclass the value has.
+            let hash = TypeHash.of(Message.self)
             guard hash != TypeHash.none else {
                 throw MessengerError.encoding(
                     "the type's name is longer than \(MessageLimits.nameBytes) bytes: "

@@ -75,7 +75,7 @@ final class SessionDirectory<ActivityType: GroupActivity>: SessionOffering {
             state.withLock({ $0.running[id] == nil && !$0.left.contains(id) })
         else { return }
         await desk.makeWay(for: update, of: node)
-        guard let local = await node.localParticipantToBe(of: update.session.id),
+        guard let local = await node.localParticipantToBe(of: update.session),
             let activity = try? ActivityPayload.decode(ActivityType.self, update.activity.payload)
         else { return }
         let box = UncheckedBox(activity)

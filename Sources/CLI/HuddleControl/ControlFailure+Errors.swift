@@ -36,11 +36,16 @@ extension ControlFailure {
     /// The failure in the words of the control socket.
     private init(_ error: HuddleError) {
         let exit: Int32 = error.kind == .timedOut ? 4 : 1
-        self.init(error.kind.code, error.description, hint: error.hint, exit: exit)
+        self.init(
+            error.kind.code,
+            error.description,
+            hint: error.commandHint ?? error.hint,
+            exit: exit
+        )
     }
 
     package init(_ error: JoinError) {
-        self.init(error.code, error.description, hint: error.hint, exit: error.exitCode)
+        self.init(error.code, error.description, hint: error.commandHint, exit: error.exitCode)
     }
 
     private init(_ error: MessengerError) {

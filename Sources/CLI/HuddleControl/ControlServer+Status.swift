@@ -55,7 +55,7 @@ extension ControlServer {
             case .left: .left
             }
         guard let room = await node.room else {
-            if await node.isEvicted { return Status.Room(phase: .left, reason: RoomLog.evicted) }
+            if await node.isEvicted { return Status.Room(phase: .left, reason: LogEvent.evicted) }
             if case .left(let exit) = status.phase, let reason = Self.words(exit) {
                 return Status.Room(phase: phase, reason: reason)
             }
@@ -119,10 +119,10 @@ extension ControlServer {
         switch exit {
         case .leaving: nil
         case .removed: "the room removed this node"
-        case .evicted: RoomLog.evicted
+        case .evicted: LogEvent.evicted
         case .full: "the room is full"
         case .duplicateIdentity:
-            "another machine uses this node's identity: \(RoomLog.cloneAdvice)"
+            "another machine uses this node's identity: \(NodeLog.cloneAdvice)"
         }
     }
 

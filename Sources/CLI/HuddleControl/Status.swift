@@ -88,7 +88,7 @@ package struct Status: Codable, Sendable {
     package var warnings: [(message: String, fix: String)] {
         (storeFailure.map { [Self.warning(storeFailure: $0)] } ?? [])
             + (isCloned == true
-                ? [("another machine uses this node's identity", RoomLog.cloneAdvice)] : [])
+                ? [("another machine uses this node's identity", NodeLog.cloneAdvice)] : [])
     }
 
     package static func warning(damagedDatabase path: String) -> String {

@@ -40,6 +40,8 @@ package enum Command: Sendable {
     case leaveRoom(RequestID)
     /// A person says that the component in reach is the room's primary one from now on.
     case adoptPrimary
+    /// Keep the shared clock synchronized until the room is left. Reported by `clock`.
+    case synchronizeClock
     /// Change the room's replicated state. Answered by `completed`.
     indirect case submit(RequestID, RoomCommand, session: SessionID, level: WriteLevel)
     /// Show this to the others, in this room and those to come. Answered by `completed`.

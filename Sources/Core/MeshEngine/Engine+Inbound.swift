@@ -234,6 +234,11 @@ extension Engine {
         if case .resuming = membership, consensus?.role == .joining { return }
         guard let room = appliedRoom else { return }
         let changes = observer.observe(room)
+        // After the changes, so that the messages which waited for them follow them.
+        defer {
+            let applied: Position = inspectConsensus { $0.applied } ?? .zero
+            messaging.advance(to: applied, hasChanges: !changes.isEmpty, now: now)
+        }
         guard !changes.isEmpty else { return }
         publish(changes, of: observer.seen, now: now)
         for change in changes {

@@ -44,6 +44,9 @@ extension Engine {
             discovery.probe(hosts)
         case .adoptPrimary:
             consensus?.adoptPrimary(now: now)
+        case .synchronizeClock:
+            playback.isClockRequested = true
+            reviewPlayback(now: now)
         case .submit(let request, let command, let session, let level):
             submit(command, session: session, level: level, request: request, now: now)
         case .setProfile(let request, let profile):

@@ -14,6 +14,8 @@ struct PlaybackDuties: Sendable {
     var conductorsDue: Instant?
     /// The clock that the application was told.
     var told: ClockMap?
+    /// Whether the application reads the clock, whatever is playing.
+    var isClockRequested: Bool = false
 
     init(generator: SeededGenerator) {
         clock = SharedClock(generator: generator)
@@ -55,7 +57,7 @@ extension Engine {
         let isOn = room?.sessions.contains {
             $0.playback.current != nil && $0.participant(of: process) != nil
         }
-        playback.clock.want(isOn ?? false, now: now)
+        playback.clock.want(isOn == true || playback.isClockRequested, now: now)
         conduct(now: now)
         tellClock()
     }

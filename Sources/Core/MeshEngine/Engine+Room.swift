@@ -183,6 +183,7 @@ extension Engine {
     mutating func viewChanged(now: Instant) {
         guard let view = consensus?.view else { return }
         discovery.setView(view.epoch)
+        messaging.isPrimary = view.primary
         if let summary = summary { events.append(.view(summary)) }
         reviewPlayback(now: now)
         expelRevoked(now: now)
@@ -315,6 +316,7 @@ extension Engine {
         observer = RoomObserver(seen: .empty)
         membership = .none
         upkeep = Upkeep()
+        playback.isClockRequested = false
         publish([], of: nil, now: now)
         reviewPlayback(now: now)
     }

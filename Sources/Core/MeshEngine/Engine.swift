@@ -229,6 +229,10 @@ package struct Engine: ~Copyable {
     /// Polls messaging and attachments, and returns whether that gave consensus new commands.
     private mutating func pollSessions(now: Instant) -> Bool {
         var hasCommands: Bool = false
+        // Consensus applies some entries without an event.
+        if messaging.isWaitingForState, let applied = consensus?.applied {
+            messaging.advance(to: applied, hasChanges: false, now: now)
+        }
         for (request, command, session) in messaging.poll(endpoint: &endpoint, now: now) {
             perform(.submit(request, command, session: session, level: .majority), now: now)
             hasCommands = true

@@ -57,6 +57,11 @@ final class Arbitration {
             ? incoming.first : nil
     }
 
+    /// The local participant's own move, if it could be decided now.
+    var pendingLocalMove: Proposal? {
+        pendingMove == nil ? nil : incoming.first { $0.sender.id == port.local }
+    }
+
     func propose(_ payload: [UInt8], request: RequestID) {
         guard outgoing.count < Self.pendingLimit else {
             return port.emit(
@@ -146,6 +151,8 @@ final class Arbitration {
             else { return }
             attempt = Attempt(request: request, arbiter: arbiter, start: port.now)
             if arbiter == port.local, let own = state.participant(arbiter) {
+                // The application may want to decide it before the move that is first in line.
+                announced = nil
                 return enqueue(Proposal(move: move, sender: own, payload: payload))
             }
             var writer = ByteWriter(capacity: payload.count + 8)

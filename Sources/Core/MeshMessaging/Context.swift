@@ -8,6 +8,15 @@ final class Context {
     /// The longest round-trip timeout to a peer; timers that wait for peers add it.
     var roundTrip: Duration = .zero
     let roster: Roster = Roster()
+    /// The log position of the room's state here, and of its last change.
+    var applied: Position = .zero
+    var lastChange: Position = .zero
+    /// Whether the local view is primary.
+    var isPrimary: Bool = false
+    /// When the first message stops waiting for the room's state; `nil` if none waits.
+    var stateDeadline: Instant?
+    /// When idle transport channels must be closed; `nil` while no connection is short of them.
+    var reclaimDeadline: Instant?
     var events: [MessagingEvent] = []
     var submissions: [Messaging.Submission] = []
     /// The allowance of the posted sends that were accepted since the driver last asked.

@@ -43,6 +43,8 @@ package enum MessagingEvent: Sendable {
     /// A participant published a value, or left if `value` is `nil`.
     indirect case latest(SessionID, Participant, name: String, value: [UInt8]?)
     indirect case notice(SessionID, Participant, [UInt8])
+    /// The local participant is back after others had dropped it, and has missed their messages.
+    case missedMessages(SessionID)
     /// A snapshot is waiting for readers; call ``ReadQueue/reportUntilDrained()``.
     case drainWanted(SessionID)
     /// Delivery is paused until `provideState`, for at most a second.
@@ -50,7 +52,7 @@ package enum MessagingEvent: Sendable {
     /// A snapshot arrived; call ``ReadQueue/remove(coveredBy:)``.
     indirect case covered(SessionID, StateCut)
     indirect case state(RequestID, Result<StateAnswer, ProtocolFailure>)
-    /// ``Messaging/pendingMove(in:)`` has a move to decide.
+    /// ``Messaging/pendingMove(in:preferringLocal:)`` has a move to decide.
     case moveReady(SessionID)
     indirect case moveAnswered(RequestID, Result<LogRecord, ProtocolFailure>)
 }

@@ -4,18 +4,24 @@ import MeshWire
 
 /// The newest value that each participant has published under each name.
 package final class LatestValues {
+    /// A value with its number in the sender's flow, which orders it across transport channels.
+    struct Version {
+        let bytes: [UInt8]
+        let sequence: UInt64
+    }
+
     package static let nameLimit: Int = 256
     package static let nameBytes: Int = 64
     package static let valueBytes: Int = 8192
 
     private let port: SessionPort
     private var own: [String: [UInt8]] = [:]
-    private var others: [ParticipantID: [String: [UInt8]]] = [:]
+    private var others: [ParticipantID: [String: Version]] = [:]
 
     init(_ port: SessionPort) { self.port = port }
 
     func value(_ name: String, of participant: ParticipantID) -> [UInt8]? {
-        others[participant]?[name]
+        others[participant]?[name]?.bytes
     }
 
     func publish(_ value: [UInt8], name: String, request: RequestID) {
@@ -38,14 +44,17 @@ package final class LatestValues {
     }
 
     /// Returns `false` if the value exceeds a limit or its sender has left.
-    func receive(_ new: [UInt8], name: String, from sender: Participant) -> Bool {
-        let old: [UInt8]? = value(name, of: sender.id)
+    func receive(_ new: Version, name: String, from sender: Participant) -> Bool {
+        let old: Version? = others[sender.id]?[name]
         guard port.contains(sender.id), (1...Self.nameBytes).contains(name.utf8.count),
-            new.count <= Self.valueBytes,
+            new.bytes.count <= Self.valueBytes,
             old != nil || others[sender.id]?.count ?? 0 < Self.nameLimit
         else { return false }
+        guard new.sequence >= old?.sequence ?? 0 else { return true }
         others[sender.id, default: [:]][name] = new
-        if new != old { port.emit(.latest(port.session, sender, name: name, value: new)) }
+        if new.bytes != old?.bytes {
+            port.emit(.latest(port.session, sender, name: name, value: new.bytes))
+        }
         return true
     }
 

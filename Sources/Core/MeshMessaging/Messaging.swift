@@ -33,7 +33,7 @@ package final class Messaging {
     package var deadline: Instant? {
         earliest(
             earliest(inbox.deadline, outbox.deadline),
-            earliest(protocolDeadline, context.roster.deadline)
+            earliest(earliest(protocolDeadline, context.stateDeadline), context.roster.deadline)
         )
     }
 
@@ -45,8 +45,21 @@ package final class Messaging {
         }
     }
 
-    package func pendingMove(in session: SessionID) -> Proposal? {
-        participation(session)?.arbitration.pendingMove
+    /// Returns the recipients that have not confirmed a send, and whether any of it has left this node.
+    package func progress(of request: RequestID) -> (unconfirmed: Set<ParticipantID>, hasLeft: Bool)
+    {
+        let deliveries: [Delivery] = outbox.deliveries(of: request)
+        let report: SendReport = deliveries.first?.send.report ?? SendReport()
+        return (
+            Set(deliveries.map(\.recipient) + report.failures.map(\.participant)),
+            deliveries.contains { $0.transmitted > 0 } || report != SendReport()
+        )
+    }
+
+    /// Returns the next move to decide; `preferringLocal` puts the local participant's first.
+    package func pendingMove(in session: SessionID, preferringLocal: Bool = false) -> Proposal? {
+        let arbitration: Arbitration? = participation(session)?.arbitration
+        return (preferringLocal ? arbitration?.pendingLocalMove : nil) ?? arbitration?.pendingMove
     }
 
     package func latest(
@@ -69,6 +82,15 @@ package final class Messaging {
         set { context.roundTrip = newValue }
     }
 
+    /// Whether a message is held back until more of the log is applied.
+    package var isWaitingForState: Bool { context.stateDeadline != nil }
+
+    /// Whether the local view is primary, which the engine keeps current.
+    package var isPrimary: Bool {
+        get { context.isPrimary }
+        set { context.isPrimary = newValue }
+    }
+
     /// Runs timers, sends what is ready, and returns the commands to submit.
     package func poll(endpoint: inout Endpoint, now: Instant) -> [Submission] {
         context.now = now
@@ -76,6 +98,7 @@ package final class Messaging {
             context.roster.expire(now: now)
             inbox.review()
         }
+        if let due = context.stateDeadline, due <= now { deliverBacklog() }
         outbox.advance(endpoint: &endpoint)
         if hasProtocolWork { advanceProtocols() }
         if inbox.acknowledge() {
@@ -139,6 +162,7 @@ package final class Messaging {
         let send: Send? = outbox.send(message, for: owner) { endpoint.datagramBytes(to: $0) }
         if let send, case .all = message.recipients, let own = participation(message.session) {
             own.transfer.noteConsumed(send.sequences, of: message.flow(from: own.port.local))
+            if message.channel.lane == .reliable { own.reunion.noteBroadcast() }
         }
     }
 
@@ -167,6 +191,7 @@ package final class Messaging {
     {
         context.now = now
         context.roster.update(room, changes: changes, process: process, now: now)
+        if room == nil { (context.applied, context.lastChange) = (.zero, .zero) }
         for ended in participations
         where context.roster.local(in: ended.port.session)?.id != ended.port.local {
             // The answer to a last move can be in the same changes as the end.
@@ -199,6 +224,16 @@ package final class Messaging {
         inbox.review()
         deliverBacklog()
         outbox.review(endpoint: &endpoint)
+    }
+
+    /// Records how far the log is applied, and delivers the messages that waited for that.
+    ///
+    /// Call it after ``apply(_:endpoint:)``; `hasChanges` says whether the application saw any.
+    package func advance(to position: Position, hasChanges: Bool, now: Instant) {
+        guard hasChanges || position != context.applied else { return }
+        (context.now, context.applied) = (now, position)
+        if hasChanges { context.lastChange = position }
+        if isWaitingForState { deliverBacklog() }
     }
 
     /// Takes the result of a submission, or `nil` if it failed; returns whether it was consumed.
@@ -258,7 +293,8 @@ package final class Messaging {
                 if message.name.isEmpty {
                     try receiveAcknowledgments(message.bytes, from: peer, endpoint: &endpoint)
                 } else if let stream = try inbox.receive(message, from: peer) {
-                    if hasBacklog { deliverBacklog() } else { deliver(from: stream) }
+                    let mayOvertake: Bool = hasBacklog || isWaitingForState
+                    if mayOvertake { deliverBacklog() } else { deliver(from: stream) }
                 }
             } catch {
                 context.statistics.malformed += 1
@@ -292,7 +328,7 @@ package final class Messaging {
     }
 
     private func deliverBacklog() {
-        hasBacklog = false
+        (hasBacklog, context.stateDeadline) = (false, nil)
         for stream in inbox.backlogged { deliver(from: stream) }
     }
 
@@ -322,12 +358,15 @@ package final class Messaging {
         (hasProtocolWork, protocolDeadline) = (false, nil)
         for own in participations {
             own.arbitration.advance()
+            own.reunion.advance()
             repeat {
                 deliverBacklog()
             } while own.transfer.advance(isDrained: { inbox.isDrained(own.port.session) })
-            hasProtocolWork = hasProtocolWork || own.transfer.isActive || own.arbitration.isActive
+            hasProtocolWork =
+                hasProtocolWork || own.transfer.isActive || own.arbitration.isActive
+                || own.reunion.deadline != nil
             protocolDeadline = earliest(
-                protocolDeadline,
+                earliest(protocolDeadline, own.reunion.deadline),
                 earliest(own.transfer.deadline, own.arbitration.deadline)
             )
         }

@@ -48,6 +48,7 @@ final class Participation {
     let transfer: StateTransfer
     let arbitration: Arbitration
     let latest: LatestValues
+    let reunion: Reunion
     private var notices: NoticeLimiter = NoticeLimiter()
 
     init(_ port: SessionPort) {
@@ -55,6 +56,7 @@ final class Participation {
         transfer = StateTransfer(port)
         arbitration = Arbitration(port)
         latest = LatestValues(port)
+        reunion = Reunion(port)
     }
 
     func apply(_ change: RoomEvent) {
@@ -62,7 +64,9 @@ final class Participation {
         case .participantJoined(port.session, let other), .participantBack(port.session, let other),
             .participantReturned(port.session, let other):
             latest.resend(to: other.id)
-        case .participantLeft(port.session, let other, _) where !port.contains(other.id):
+            reunion.noteArrival(of: other.id)
+        case .participantLeft(port.session, let other, let reason) where !port.contains(other.id):
+            if reason != .left { reunion.noteDeparture(of: other.id) }
             latest.remove(other)
             transfer.prune()
         case .stateRequested(port.session, let request): transfer.apply(request)
@@ -78,7 +82,7 @@ final class Participation {
     func receive(_ batch: MessageBatch) {
         for payload in batch.payloads {
             do {
-                if try !receive(payload, on: batch.header.flow.channel, from: batch.sender) {
+                if try !receive(payload, of: batch) {
                     port.context.statistics.refused += 1
                 }
             } catch {
@@ -87,13 +91,15 @@ final class Participation {
         }
     }
 
-    private func receive(
-        _ payload: [UInt8],
-        on channel: Channel,
-        from sender: Participant
-    ) throws(WireError) -> Bool {
+    private func receive(_ payload: [UInt8], of batch: MessageBatch) throws(WireError) -> Bool {
+        let (channel, sender): (Channel, Participant) = (batch.header.flow.channel, batch.sender)
         switch channel.kind {
-        case .latest: return latest.receive(payload, name: channel.name, from: sender)
+        case .latest:
+            let value = LatestValues.Version(bytes: payload, sequence: batch.envelope.sequence)
+            return latest.receive(value, name: channel.name, from: sender)
+        case .reunion:
+            try reunion.receive(payload)
+            latest.resend(to: sender.id)
         case .state: return transfer.receive(try StateMessage(decoding: payload), from: sender.id)
         case .move: try arbitration.receive(payload, from: sender)
         case .notice:

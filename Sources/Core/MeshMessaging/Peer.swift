@@ -6,6 +6,8 @@ final class Peer {
     let process: ProcessID
     /// Whether the transport has received nothing for a second.
     var isSilent: Bool = false
+    /// When a stream last got a transport channel.
+    var lastOpening: Instant = .zero
     var incoming: [ChannelNumber: IncomingStream] = [:]
     var outgoing: [ChannelNumber: OutgoingStream] = [:]
 

@@ -5,7 +5,7 @@ package import MeshWire
 package struct Channel: Hashable, Sendable {
     /// Each kind has its own namespace, so applications can use any name.
     package enum Kind: UInt8, Sendable {
-        case application, messenger, latest, notice, move, state
+        case application, messenger, latest, notice, move, state, reunion
     }
 
     package static let nameLimit: Int = Limits.channelNameBytes - SessionID.byteCount

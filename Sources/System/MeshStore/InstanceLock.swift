@@ -78,8 +78,7 @@ extension InstanceLockError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .held(let process, _) where process > 0:
-            "process \(process) is already running a node with this identity; stop it with "
-                + "'huddle down' or 'kill \(process)', or use a different HOME for this node"
+            "process \(process) is already running a node with this identity"
         case .held(_, let path):
             "another process is already running a node with this identity (lock file: '\(path)')"
         case .system(let error):

@@ -16,6 +16,8 @@ package struct RoomStore: Sendable {
         package var records: [RoomRecord] = []
         /// The files that are not, with the reason.
         package var failures: [RoomStoreError] = []
+
+        package init() {}
     }
 
     /// The store in the directory at `path`, which need not be there yet.

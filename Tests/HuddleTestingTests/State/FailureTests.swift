@@ -179,7 +179,9 @@ extension Tallies {
             channel: Channel(kind: .state),
             payloads: [payload]
         )
-        try await participants[index].run { try await node.send(message, until: .accepted) }
+        try await participants[index].run {
+            try await node.send(message, in: node.membership, until: .accepted)
+        }
     }
 }
 

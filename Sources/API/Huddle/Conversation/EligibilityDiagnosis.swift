@@ -17,7 +17,7 @@ extension EligibilityDiagnosis: CustomStringConvertible {
     public var description: String {
         switch self {
         case .noRoom:
-            "no room: run 'huddle up --detach' to create one for this user's programs"
+            "no room: this user has no running node, and Conversation.use(_:) got none in a room"
         case .nodeStopped: "the node was stopped"
         case .viewNotInstalled:
             "the room's membership is not established yet, or too few members are reachable"

@@ -74,7 +74,7 @@ package enum LocalRoom {
                 )?.interfaces
             } catch {
                 let message: String = "cannot learn which interfaces to use: \(error.message)"
-                throw HuddleError(.system, message, hint: error.hint)
+                throw HuddleError(.system, message, hint: nil, commandHint: error.hint)
             }
         }
         return try await Node.start(configuration)

@@ -14,18 +14,18 @@ package struct FileSharing: Sendable {
 
     package let session: Session
     private var node: Node { session.node }
-    private var operations: JournalOperations { JournalOperations(session: session.id) }
+    private var operations: JournalOperations { JournalOperations(session: session.key) }
 
     /// Joins the standing session of this name, and starts it if need be.
     package init(_ name: String, in room: Room) async throws(HuddleError) {
         var options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members))
         options.attachmentLimit = SessionLimits.attachmentBytes
-        session = try await room.node.standingSession(name, options: options)
+        session = try await room.node.standingSession(name, options: options, in: room.membership)
     }
 
     /// The attachments that this node may have, now and after each change.
     package func attachments() async -> some AsyncSequence<[Attachment], Never> & Sendable {
-        await node.withHub(of: session.id) { hub, _ in
+        await node.withHub(of: session.key) { hub, _ in
             hub.participation.attachments.subscribe(
                 startingWith: hub.end == nil ? [hub.attachments] : []
             )
@@ -115,7 +115,7 @@ package struct FileSharing: Sendable {
             as: attachment.name,
             isFolder: attachment.fileCount != nil
         )
-        await node.withHub(of: session.id) { _, node in
+        await node.withHub(of: session.key) { _, node in
             guard node.contents.external[attachment.content] as? PartialFile === file else {
                 return
             }
@@ -134,9 +134,9 @@ package struct FileSharing: Sendable {
 
     /// Whether this node has all of an attachment, or its sender is present.
     package func isAvailable(_ attachment: Attachment) async -> Bool {
-        await node.withHub(of: session.id) { _, node in
+        await node.withHub(of: session.key) { _, node in
             node.engine.attachments.holding(attachment.content) == .all
-                || node.participants(of: session.id).contains {
+                || node.participants(of: session.key).contains {
                     $0.node == attachment.sender && $0.isPresent
                 }
         }
@@ -154,7 +154,7 @@ package struct FileSharing: Sendable {
             ),
             content == attachment.content
         else { throw .changedWhileReading }
-        await node.withHub(of: session.id) { _, node in
+        await node.withHub(of: session.key) { _, node in
             node.contents.external[content] = source
             node.handle(.attachment(.pin(content, tree)))
             node.handle(.attachment(.unpin(content)))
@@ -179,7 +179,7 @@ package struct FileSharing: Sendable {
 
     /// Why this node has stopped fetching or serving an attachment, if its storage failed.
     package func failure(of attachment: Attachment) async -> ContentSourceError? {
-        await node.withHub(of: session.id) { _, node in node.contents.errors[attachment.content] }
+        await node.withHub(of: session.key) { _, node in node.contents.errors[attachment.content] }
     }
 
     private func shape(_ attachment: Attachment) throws(JournalError) -> ContentShape {

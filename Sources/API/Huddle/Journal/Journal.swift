@@ -8,7 +8,7 @@ import MeshWire
 /// told to ``keep()`` it, keeps what stands in it, up to the session's ``Session/Options/attachmentLimit`` each
 /// and 1 GB in all, so that whoever added something may leave. What is kept goes with the session.
 public struct Journal: Sendable {
-    let session: SessionID
+    let session: SessionKey
     let node: Node
 
     var operations: JournalOperations { JournalOperations(session: session) }
@@ -19,7 +19,9 @@ public struct Journal: Sendable {
     public static let metadataBytes = 256 << 10
 
     /// From now on this node keeps what stands in the journal, for others and for later.
-    public func keep() async { await node.handle(.attachment(.keep(session))) }
+    public func keep() async {
+        await node.read(in: session.membership) { $0.handle(.attachment(.keep(session.id))) }
+    }
 
     /// All attachments, at once and at each change, in the order of the room's log.
     ///
@@ -119,5 +121,5 @@ public struct Journal: Sendable {
 
 extension Session {
     /// The session's attachments.
-    public var journal: Journal { Journal(session: id, node: node) }
+    public var journal: Journal { Journal(session: key, node: node) }
 }

@@ -8,7 +8,7 @@ import MeshWire
 
 /// The steps of uploads, loads and removals, which run on the node's thread.
 struct JournalOperations: Sendable {
-    let session: SessionID
+    let session: SessionKey
 
     func add(
         _ source: AttachmentSource,
@@ -23,7 +23,7 @@ struct JournalOperations: Sendable {
         guard metadata.count <= metadataLimit else {
             throw .tooLarge(size: UInt64(metadata.count), limit: metadataLimit)
         }
-        node.handle(.attachment(.keep(session)))
+        node.handle(.attachment(.keep(session.id)))
         let folder: String = node.configuration.places.contents
         let limit: UInt64 = node.state(of: session)?.options.attachmentLimit ?? 0
         var pieces: [StoredContent] = [
@@ -70,22 +70,29 @@ struct JournalOperations: Sendable {
         on node: isolated Node
     ) async throws(JournalError) -> Attachment {
         try await awaitRateLimit(on: node)
-        // A separate task, because cancellation cannot undo a submitted entry.
-        let result = await Task { try await node.submit(.addAttachment(entry), session: session) }
-            .result
-        if case .failure(let error as HuddleError) = result {
+        do {
+            _ = try await node.submit(
+                .addAttachment(entry),
+                session: session,
+                cancellation: .ignored
+            )
+        } catch {
             throw JournalError(error, size: entry.size)
         }
         return Attachment(
             JournalRecord(entry: entry, author: try requireParticipant(on: node), node: node.id),
-            of: session
+            of: session.id
         )
     }
 
     func remove(_ attachment: AttachmentID, on node: isolated Node) async throws(JournalError) {
         try await awaitRateLimit(on: node)
         do {
-            _ = try await node.submit(.removeAttachment(attachment), session: session)
+            _ = try await node.submit(
+                .removeAttachment(attachment),
+                session: session,
+                cancellation: .ignored
+            )
         } catch {
             if error.refusal != .noSuchAttachment { throw JournalError(error) }
         }
@@ -100,7 +107,7 @@ struct JournalOperations: Sendable {
     ) async throws(JournalError) -> Content {
         try requireParticipant(on: node)
         guard node.state(of: session)?.attachment(attachment.id) != nil else { throw .removed }
-        node.handle(.attachment(.keep(session)))
+        node.handle(.attachment(.keep(session.id)))
         try await wait(reporter: reporter, on: node) { .load($0, content) }
         guard let loaded = try await node.contents.files[content]?.open(as: content) else {
             throw .removed
@@ -117,6 +124,7 @@ struct JournalOperations: Sendable {
         for command: @Sendable (RequestID) -> AttachmentCommand
     ) async throws(JournalError) {
         guard !Task.isCancelled else { throw .cancelled }
+        if !node.isCurrent(session.membership) { try requireParticipant(on: node) }
         let request: RequestID = node.takeRequest()
         node.contents.reporters[request] = reporter
         let event: Event? = await node.perform(as: request) { .attachment(command($0)) }

@@ -23,10 +23,12 @@ package final class MessengerChannel: Sendable {
         self.session = session
         self.channel = channel
         state = Mutex(State(sink: FailureSink(log)))
-        queue = await session.node.withHub(of: session.id) { hub, _ in
+        queue = await session.node.withHub(of: session.key) { hub, _ in
             hub.queue(channel, renewing: true)
         }
     }
+
+    private var membership: MembershipID { session.key.membership }
 
     package var failures: MailboxSequence<MessengerError> { log.broadcast.subscribe() }
 
@@ -70,8 +72,12 @@ package final class MessengerChannel: Sendable {
     ) async throws(MessengerError) {
         let message: OutboundMessage = message(payload, topic, recipients)
         let isJoined: Bool = state.withLock { $0.early == nil && $0.sink != nil }
-        if channel.lane == .fast, isJoined, session.node.sends.postInAdvance(message) { return }
-        try await session.node.send(message, until: .continued, through: post)
+        if channel.lane == .fast, isJoined,
+            session.node.sends.postInAdvance(message, in: membership)
+        {
+            return
+        }
+        try await session.node.send(message, in: membership, until: .continued, through: post)
     }
 
     /// Sends, and calls `completion` when the outcome is known for every recipient.
@@ -81,7 +87,13 @@ package final class MessengerChannel: Sendable {
         to recipients: MessageRecipients,
         completion: @escaping @MainActor (MessengerError?) -> Void
     ) {
-        post(Submission(message: message(payload, topic, recipients), completions: [completion]))
+        post(
+            Submission(
+                message: message(payload, topic, recipients),
+                membership: membership,
+                completions: [completion]
+            )
+        )
     }
 
     private func message(

@@ -29,6 +29,7 @@ struct Submission: Sendable {
     }
 
     var message: OutboundMessage
+    let membership: MembershipID
     var task: WaitingTask?
     /// Either empty, or one handler for each payload.
     var completions: [Completion] = []
@@ -36,10 +37,15 @@ struct Submission: Sendable {
     var failures: FailureSink?
     /// The allowance that a send without a task or handlers uses until it is accepted.
     var advance: Int = 0
+    /// The space that a posted message takes in its channel's queue until it is accepted.
+    var reservation: Int = 0
+
+    var session: SessionKey { SessionKey(id: message.session, membership: membership) }
 
     /// Appends the payloads of a send that no task awaits, if both can be one request.
     fileprivate mutating func merge(_ other: OutboundMessage, hasCompletion: Bool) -> Bool {
-        guard task == nil, completions.isEmpty != hasCompletion, message.session == other.session,
+        guard task == nil, reservation == 0, completions.isEmpty != hasCompletion,
+            message.session == other.session,
             message.channel == other.channel, message.topic == other.topic,
             message.recipients == other.recipients, message.priority == other.priority,
             message.expires == other.expires, message.key == 0, other.key == 0,
@@ -55,9 +61,18 @@ final class SendQueue: Sendable {
     private struct State {
         var submissions: [Submission] = []
         /// The sessions with a local participant.
-        var open: [SessionID] = []
+        var open: [SessionKey] = []
         var advance: Int = 0
+        var reservations: [PostedChannel: Int] = [:]
     }
+
+    private struct PostedChannel: Hashable {
+        let session: SessionKey
+        let channel: Channel
+    }
+
+    /// The most that one channel may have of posted messages that are not accepted.
+    static let postLimit: Int = 1 << 20
 
     /// The cost of the messages whose senders may continue before the engine has accepted them.
     private static let allowance: Int = 2 << 20
@@ -70,7 +85,7 @@ final class SendQueue: Sendable {
     /// Queues a send that somebody is waiting for, or fails it if there is no local participant.
     func post(_ submission: Submission) {
         let isQueued: Bool = enqueue { state in
-            guard state.open.contains(submission.message.session) else { return false }
+            guard state.open.contains(submission.session) else { return false }
             let last: Int = state.submissions.count - 1
             if last >= 0, submission.task == nil,
                 state.submissions[last].merge(submission.message, hasCompletion: true)
@@ -87,14 +102,15 @@ final class SendQueue: Sendable {
     }
 
     /// Queues a send that nobody waits for; returns `false` if the sender must wait instead.
-    func postInAdvance(_ message: OutboundMessage) -> Bool {
+    func postInAdvance(_ message: OutboundMessage, in membership: MembershipID) -> Bool {
         // The fast lane drops what it cannot send at once: its allowance is 1,024 messages in 256 batches.
         let (perByte, perMessage, perBatch): (Int, Int, Int) =
             message.channel.lane == .fast ? (12, 2048, 6144) : (1, 1024, 0)
         let cost: Int = message.payloads.reduce(0) { $0 + perByte * $1.count + perMessage }
         guard !message.mayBeRejected else { return false }
         return enqueue { state in
-            guard state.open.contains(message.session), state.advance + cost <= Self.allowance
+            guard state.open.contains(SessionKey(id: message.session, membership: membership)),
+                state.advance + cost <= Self.allowance
             else {
                 return false
             }
@@ -102,7 +118,9 @@ final class SendQueue: Sendable {
             if last >= 0, state.submissions[last].merge(message, hasCompletion: false) {
                 state.submissions[last].advance += cost
             } else if state.advance + cost + perBatch <= Self.allowance {
-                state.submissions.append(Submission(message: message, advance: cost + perBatch))
+                state.submissions.append(
+                    Submission(message: message, membership: membership, advance: cost + perBatch)
+                )
                 state.advance += perBatch
             } else {
                 return false
@@ -121,12 +139,50 @@ final class SendQueue: Sendable {
 
     func refund(_ cost: Int) { state.withLock { $0.advance -= cost } }
 
-    /// Opens or closes a session; `nil` closes all.
-    func setOpen(_ session: SessionID?, _ isOpen: Bool) {
-        state.withLock { state in
-            state.open.removeAll { session == nil || $0 == session }
-            if isOpen, let session { state.open.append(session) }
+    /// Queues a send for a caller that cannot wait.
+    ///
+    /// Each channel has its own limit, so that a slow reader of one does not affect the others.
+    func post(_ message: OutboundMessage, in membership: MembershipID) throws(PostError) {
+        var submission: Submission = Submission(message: message, membership: membership)
+        submission.reservation = message.payloads.reduce(0) { $0 + $1.count + 256 }
+        let channel = PostedChannel(session: submission.session, channel: message.channel)
+        var error: PostError?
+        _ = enqueue { state in
+            let used: Int = state.reservations[channel] ?? 0
+            if !state.open.contains(submission.session) {
+                error = .rejected(.sessionInvalidated)
+            } else if used > 0, used + submission.reservation > Self.postLimit {
+                error = .queueFull
+            } else {
+                state.reservations[channel] = used + submission.reservation
+                state.submissions.append(submission)
+            }
+            return error == nil
         }
+        if let error { throw error }
+    }
+
+    /// Frees the space that a posted message had reserved.
+    func release(_ submission: Submission) {
+        let channel = PostedChannel(
+            session: submission.session,
+            channel: submission.message.channel
+        )
+        state.withLock { state in
+            let used: Int = (state.reservations[channel] ?? 0) - submission.reservation
+            state.reservations[channel] = used > 0 ? used : nil
+        }
+    }
+
+    func isOpen(_ session: SessionKey) -> Bool { state.withLock { $0.open.contains(session) } }
+
+    func open(_ session: SessionKey) {
+        state.withLock { if !$0.open.contains(session) { $0.open.append(session) } }
+    }
+
+    /// Rejects further sends in one session, or in all.
+    func close(_ session: SessionID? = nil) {
+        state.withLock { $0.open.removeAll { session == nil || $0.id == session } }
     }
 
     /// Runs `append`, and wakes the node if that queued the first submission.

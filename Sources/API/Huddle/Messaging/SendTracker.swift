@@ -30,8 +30,11 @@ final class SendTracker {
     private let messageCount: Int
     private var unreported: SendReport = SendReport()
     private var isAccepted: Bool = false
+    /// The queue in which the send has reserved space, until it is accepted.
+    private var queue: SendQueue?
 
-    init(_ submission: Submission, failures: FailureSink?) {
+    init(_ submission: Submission, failures: FailureSink?, queue: SendQueue) {
+        if submission.reservation > 0 { self.queue = queue }
         self.submission = submission
         self.submission.failures = failures
         messageCount = submission.message.payloads.count
@@ -47,6 +50,7 @@ final class SendTracker {
         switch event {
         case .accepted:
             isAccepted = true
+            queue.take()?.release(submission)
             if submission.task?.stage == .accepted { submission.complete { _ in nil } }
         case .continued:
             if submission.task?.stage == .continued { submission.complete { _ in nil } }
@@ -62,14 +66,21 @@ final class SendTracker {
     }
 
     /// Ends the task's wait, and returns whether the message must be withdrawn.
-    func cancel() -> Bool {
-        let withdraws: Bool = !isAccepted && submission.message.channel.kind != .messenger
-        submission.complete { _ in withdraws ? .cancelled : nil }
+    ///
+    /// A message is withdrawn only if no recipient can have it. Any other stays on its way.
+    func cancel(unconfirmed: Set<ParticipantID>, hasLeft: Bool) -> Bool {
+        guard submission.task != nil else { return false }
+        let withdraws: Bool =
+            !isAccepted && !hasLeft && submission.message.channel.kind != .messenger
+        submission.complete { _ in
+            withdraws ? .cancelled : .deadlineExceeded(undelivered: unconfirmed)
+        }
         publishFailures()
         return withdraws
     }
 
     private func finish(_ report: SendReport) -> Bool {
+        queue.take()?.release(submission)
         unreported.refusal = report.refusal
         publishFailures()
         let lane: Lane = submission.message.channel.lane

@@ -13,7 +13,7 @@ import MeshWire
 /// answer counts only if there is none yet: of each move there is one answer at most, also when the
 /// lead crashes or comes back.
 public struct Arbiter: Sendable {
-    let session: SessionID
+    let session: SessionKey
     let node: Node
 
     /// The most bytes of a move and of a result, 16 KiB.
@@ -34,7 +34,8 @@ public struct Arbiter: Sendable {
     ///
     /// `body` is called for one move at a time, once for each, and only after this program's readers of
     /// ``SessionLog/changes()`` have taken every entry so far. So a program that applies entries as they
-    /// come decides on what all the accepted moves made.
+    /// come decides on what all the accepted moves made. A reader whose own task is waiting in
+    /// ``propose(_:within:)`` is not waited for, and that task's move is decided first.
     ///
     /// - Parameter body: Answers a move; it replaces the one before, and `nil` ends that. Without one moves
     ///   wait for it.
@@ -71,9 +72,15 @@ public struct Arbiter: Sendable {
         within timeout: Duration,
         on node: isolated Node
     ) async throws(ArbiterError) -> LogEntry {
+        guard node.isCurrent(session.membership) else {
+            throw .failed(node.isStopped ? .stopped : .notJoined)
+        }
         let request: RequestID = node.takeRequest()
+        let own: SessionHub.Participation = node.registry[session].participation
+        own.proposingTasks[request] = TaskID.current
+        defer { own.proposingTasks[request] = nil }
         let event: Event? = await node.perform(as: request, within: timeout) {
-            .messaging(.propose($0, session, move))
+            .messaging(.propose($0, session.id, move))
         }
         guard case .messaging(.moveAnswered(_, let result)) = event else {
             node.handle(.messaging(.cancel(request)))
@@ -93,26 +100,37 @@ public struct Arbiter: Sendable {
     }
 
     /// Runs the application's closure for the pending move, once its log readers have caught up.
-    static func decideNext(in session: SessionID, on node: isolated Node) {
+    static func decideNext(in session: SessionKey, on node: isolated Node) {
         let own: SessionHub.Participation = node.registry[session].participation
         let retry: @Sendable () -> Void = { [weak weakNode = node as Node] in
             if let weakNode { Task { await decideNext(in: session, on: weakNode) } }
         }
-        guard !own.isDeciding, let decider = own.decider,
-            let proposal = node.engine.messaging.pendingMove(in: session),
-            own.log.subscribers.allSatisfy({ $0.isDrained(otherwise: retry) })
+        guard !own.isDeciding, let decider = own.decider else { return }
+        // A reader that waits for its own proposal cannot catch up before that is decided.
+        let all: [Mailbox<LogChange>] = own.log.subscribers
+        let readers: [Mailbox<LogChange>] = all.filter { reader in
+            !own.proposingTasks.values.contains { reader.isBusy(in: $0) }
+        }
+        let isLocalFirst: Bool = readers.count < all.count
+        guard
+            let proposal = node.engine.messaging.pendingMove(
+                in: session.id,
+                preferringLocal: isLocalFirst
+            ),
+            readers.allSatisfy({ $0.isDrained(otherwise: retry) })
         else { return }
         own.isDeciding = true
         let move = Move(from: node.participant(proposal.sender), payload: proposal.payload)
         Task {
             let decision: MoveDecision = await run(decider, on: move)
+            guard node.isCurrent(session.membership) else { return }
             let request: RequestID = node.takeRequest()
             node.registry[session].participation.isDeciding = false
             node.handle(
                 .messaging(
                     .decide(
                         request,
-                        session,
+                        session.id,
                         proposal.move,
                         decision.command(for: proposal.move, number: request)
                     )
@@ -181,7 +199,7 @@ extension ArbiterError: CustomStringConvertible {
 
 extension Session {
     /// The lead of the session, who decides moves.
-    public var arbiter: Arbiter { Arbiter(session: id, node: node) }
+    public var arbiter: Arbiter { Arbiter(session: key, node: node) }
 }
 
 extension MoveDecision {

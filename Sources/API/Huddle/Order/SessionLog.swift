@@ -11,7 +11,7 @@ public import MeshWire
 /// Two parts of a room that lost each other each go on with the sequence; once they meet, the one that
 /// wins stays, and the others hear that what they had since is rolled back.
 public struct SessionLog: Sendable {
-    let session: SessionID
+    let session: SessionKey
     let node: Node
 
     /// The most bytes of an entry, 16 KiB.
@@ -27,7 +27,7 @@ public struct SessionLog: Sendable {
     /// - Returns: The entry with its place.
     /// - Throws: `tooLarge`; `notJoined` unless this node is a participant; `refused` if only the lead may
     ///   write or the room has no place; `tooFast` with 1,024 that wait; `suspended`; `timedOut` and
-    ///   `cancelled`, after which it may still get its place.
+    ///   `cancelled`, where ``HuddleError/mayTakeEffect`` says whether it may still get its place.
     @discardableResult
     public func append(_ payload: [UInt8]) async throws(HuddleError) -> LogEntry {
         try await append(payload, on: node)
@@ -37,7 +37,8 @@ public struct SessionLog: Sendable {
         _ payload: [UInt8],
         on node: isolated Node
     ) async throws(HuddleError) -> LogEntry {
-        guard !node.isStopped else { throw .stopped }
+        if session.id == .shared { await node.waitForSharedSession() }
+        guard !node.isStopped, !Task.isCancelled else { throw node.abandoned }
         let hub: SessionHub = node.registry[session]
         guard let local = hub.participation.local else { throw .notJoined }
         let id = LogEntry.ID(author: local.participantID, number: node.takeRequest())
@@ -59,8 +60,7 @@ public struct SessionLog: Sendable {
             }
             return LogEntry(id: id, index: index, payload: payload, mover: nil)
         } catch {
-            // After these errors the entry may still be committed.
-            if ![.timedOut, .cancelled, .stopped].contains(error.kind) { hub.rollBack([id]) }
+            if !error.mayTakeEffect { hub.rollBack([id]) }
             throw error
         }
     }
@@ -120,7 +120,7 @@ public enum LogChange: Hashable, Sendable {
 
 extension Session {
     /// The sequence that all participants share.
-    public var log: SessionLog { SessionLog(session: id, node: node) }
+    public var log: SessionLog { SessionLog(session: key, node: node) }
 }
 
 extension LogEntry {

@@ -8,7 +8,7 @@ extension PlaybackPort {
     /// Keyed by the room's number, which nobody outside knows: so only members can tell which film it is, and
     /// only those who have it.
     package func fingerprint(of sample: [UInt8]) async -> Digest? {
-        guard let room = await node.roomID else { return nil }
+        guard let room = await node.read(in: session.membership, { $0.roomID }) else { return nil }
         return Digest(Hash.derive(.item, key: room.bytes.raw, sample.raw).bytes.copied)
     }
 }

@@ -5,14 +5,13 @@ import MeshConsensus
 package import MeshPlayback
 package import MeshTimeline
 package import MeshWire
-import Synchronization
 
 /// A session's playback, for players and coordinators: what the room's log says of it, and the way into the log.
 ///
 /// Frames and sound travel nowhere: each participant plays a copy of its own, and all agree on what is shown when
 /// (`50-journal-and-playback.md` B).
 package struct PlaybackPort: Sendable {
-    let session: SessionID
+    let session: SessionKey
     let node: Node
 
     /// How playback stands, then how it stands after each change.
@@ -28,7 +27,7 @@ package struct PlaybackPort: Sendable {
     /// The session's clock beside this node's own, from any thread; `nil` until enough is known of it.
     ///
     /// That takes a fifth of a second from the moment that something is on.
-    package var clock: ClockMap? { node.sharedClock.withLock { $0 } }
+    package var clock: ClockMap? { node.clockMap(in: session.membership) }
 
     /// Writes what somebody wants into the log; returns once it holds.
     ///
@@ -52,14 +51,14 @@ package struct PlaybackPort: Sendable {
         at instant: SessionInstant?,
         on node: isolated Node
     ) async throws(HuddleError) {
-        guard !node.isStopped else { throw .stopped }
+        try node.require(session.membership)
         var instant = instant
         // Until something is on there is no clock, and nothing that needs one.
         if instant == nil {
             instant =
                 intent.isTimeless
-                ? node.sharedClock.withLock { $0 }?.session(at: node.loop.now)
-                : try await sessionInstant(on: node)
+                ? clock?.session(at: node.loop.now)
+                : try await node.waitForClock(in: session.membership).session(at: node.loop.now)
         }
         let operation = PlaybackOperation(
             at: instant ?? SessionInstant(nanoseconds: 0),
@@ -69,24 +68,8 @@ package struct PlaybackPort: Sendable {
         _ = try await node.submit(.playback(operation), session: session)
     }
 
-    /// The session's clock, as soon as it is known.
-    private func sessionInstant(on node: isolated Node) async throws(HuddleError) -> SessionInstant
-    {
-        for _ in 0..<100 {
-            if let clock = node.sharedClock.withLock({ $0 }) {
-                return clock.session(at: node.loop.now)
-            }
-            await node.loop.sleep(for: .milliseconds(50))
-        }
-        throw HuddleError(
-            .timedOut,
-            "cannot synchronize the session clock: the room's leader is not responding",
-            hint: "run 'huddle status' to see which members are reachable"
-        )
-    }
-
     func view(on node: isolated Node) -> PlaybackView? {
-        guard let found = node.engine.room?.session(session),
+        guard let found = node.state(of: session),
             let own = found.participant(of: node.engine.process)
         else { return nil }
         return PlaybackView(
@@ -101,7 +84,7 @@ package struct PlaybackPort: Sendable {
 
 extension Session {
     /// What is played in the session.
-    package var playback: PlaybackPort { PlaybackPort(session: id, node: node) }
+    package var playback: PlaybackPort { PlaybackPort(session: key, node: node) }
 }
 
 extension PlaybackOperation.Intent {

@@ -16,7 +16,7 @@ extension Session {
     /// - Parameter body: Makes the state, at most ``SharedState/byteLimit`` bytes; it replaces the one
     ///   before, and `nil` ends that.
     public func provideState(_ body: (@Sendable () async -> [UInt8])?) async {
-        await node.withHub(of: id) { hub, _ in hub.participation.provider = body }
+        await node.withHub(of: key) { hub, _ in hub.participation.provider = body }
     }
 
     /// Asks the participant that has the lead, or stands in for it, for the session's state.
@@ -35,15 +35,17 @@ extension Session {
     }
 
     private func state(on node: isolated Node) async throws(HuddleError) -> SharedState {
+        guard node.isCurrent(key.membership) else { throw node.isStopped ? .stopped : .notJoined }
         try node.limiters.state.take("state requests", now: node.instant)
-        let requester: ParticipantID = node.registry[id].participation.local?.participantID ?? .zero
+        let requester: ParticipantID =
+            node.registry[key].participation.local?.participantID ?? .zero
         let request: RequestID = node.takeRequest()
         let event: Event? = await node.perform(as: request) {
             .messaging(.requestState($0, id, requester))
         }
         guard case .messaging(.state(_, let result)) = event else {
             node.handle(.messaging(.cancel(request)))
-            if event != nil { _ = try node.committed(event) }
+            if let event { _ = try node.committed(event) }
             throw node.abandoned
         }
         switch result {

@@ -15,6 +15,8 @@ package final class Mailbox<Element: Sendable>: Sendable {
         var isAbandoned: Bool = false
         /// Whether the consumer is still handling the element that it took last.
         var isBusy: Bool = false
+        /// The task that took that element.
+        var consumer: TaskID?
         var onDrained: (@Sendable () -> Void)?
 
         var isDrained: Bool { isAbandoned || queue.isEmpty && !isBusy }
@@ -48,6 +50,9 @@ package final class Mailbox<Element: Sendable>: Sendable {
 
     /// Ends the sequence after the queued elements.
     package func finish() { update(waking: true) { $0.isFinished = true } }
+
+    /// Whether this task is the consumer, and is still handling an element.
+    func isBusy(in task: TaskID) -> Bool { state.withLock { $0.isBusy && $0.consumer == task } }
 
     /// Returns whether the consumer has handled everything; if not, calls `notify` when it has.
     func isDrained(otherwise notify: @escaping @Sendable () -> Void) -> Bool {
@@ -85,7 +90,7 @@ package final class Mailbox<Element: Sendable>: Sendable {
 
         func pop() -> Element? {
             mailbox.update { state in
-                state.isBusy = !state.queue.isEmpty
+                (state.isBusy, state.consumer) = (!state.queue.isEmpty, TaskID.current)
                 return state.queue.popFirst()
             }
         }

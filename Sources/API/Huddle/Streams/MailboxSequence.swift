@@ -28,6 +28,18 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
     /// Returns an iterator that continues where the previous one stopped.
     public func makeAsyncIterator() -> Iterator { Iterator(iteration: Iteration(source)) }
 
+    /// Returns the elements that are waiting, without suspending; they count as processed.
+    ///
+    /// Call it once per frame instead of iterating. One call takes about 1 MiB of messages at most.
+    public func drain() -> [Element] {
+        defer { source.endIteration() }
+        guard let first = source.pop() else { return [] }
+        return [first] + source.popRest()
+    }
+
+    /// A sequence without elements.
+    static var finished: MailboxSequence { Broadcast<Element>(capacity: 1).subscribe() }
+
     /// Returns the elements one at a time or in batches.
     public struct Iterator: AsyncIteratorProtocol {
         @usableFromInline let iteration: Iteration<Element>

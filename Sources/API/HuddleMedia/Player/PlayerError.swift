@@ -35,8 +35,8 @@ extension PlayerError: CustomStringConvertible {
             "cannot play this item: \(reason)"
         case .untrustedCertificate(let reason):
             "the server's TLS certificate is not trusted (\(reason)); check the host name, and "
-                + "that SSL_CERT_FILE names its certificate authority; to skip verification, use "
-                + "'huddle watch --insecure' or HUDDLE_INSECURE_TLS=1"
+                + "that SSL_CERT_FILE names its certificate authority; to skip verification, set "
+                + "HUDDLE_INSECURE_TLS=1"
         case .sourceRefused(let source):
             "cannot play \(source): only files that you specify and http or https URLs are allowed"
         case .optionRefused(let name):

@@ -45,9 +45,7 @@ enum UpCommand {
             name: try RememberedName.chosen(invocation, places),
             places: places
         )
-        configuration.onVersionMismatch = {
-            Terminal.log("\($0.address): \(JoinError.incompatible(theirs: Int($0.version)))")
-        }
+        NodeLog.attach(to: &configuration) { Terminal.log($0.printable) }
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
@@ -110,7 +108,6 @@ enum UpCommand {
         if let name = invocation.value("--name") {
             RememberedName.save(name, configuration.places)
         }
-        await RoomLog(node: node) { Terminal.log($0.printable) }.start()
         let ending = Ending()
         let path = try ControlSocketPath.path(invocation)
         let server: ControlServer
@@ -216,7 +213,7 @@ extension Failure {
         self.init(
             error.kind.code,
             error.description,
-            hint: error.hint,
+            hint: error.commandHint ?? error.hint,
             exit: isUsage ? ExitCode.usage : ExitCode.failure
         )
     }

@@ -200,6 +200,14 @@ extension Failure {
     }
 
     init(_ error: PlayerError) {
-        self.init("player", error.description, exit: ExitCode.unsupported)
+        self.init("player", error.commandDescription, exit: ExitCode.unsupported)
+    }
+}
+
+extension PlayerError {
+    /// The description, with the remedy that only the command line has.
+    var commandDescription: String {
+        guard case .untrustedCertificate = self else { return description }
+        return description + " or use 'huddle watch --insecure'"
     }
 }

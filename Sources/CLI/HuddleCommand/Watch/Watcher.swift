@@ -398,7 +398,7 @@ final class Watcher {
             )
         case .failed(let error):
             lastFailure = error
-            screen.note(error.description, style: .red)
+            screen.note(error.commandDescription, style: .red)
             let next = entry(1) == nil ? "" : "; the item is skipped if no participant can play it"
             screen.say(Style.dim("press space to retry\(next)"))
         }

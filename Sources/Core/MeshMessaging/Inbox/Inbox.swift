@@ -4,7 +4,7 @@ import MeshWire
 
 /// Admits or refuses incoming streams, and grants credit as their messages are consumed.
 ///
-/// A message waits in its stream while a join is missing from the log or a snapshot is being made.
+/// A message waits in its stream while the room's state lags its sender's, or a snapshot is being made.
 /// An acknowledged message is never discarded here.
 final class Inbox {
     private let context: Context
@@ -30,6 +30,10 @@ final class Inbox {
 
     /// Queues a message and returns its stream, or `nil` if the message is refused.
     func receive(_ message: ReceivedMessage, from peer: Peer) throws(WireError) -> IncomingStream? {
+        guard message.bytes.first != StateMarker.code else {
+            try receiveMarker(message, from: peer)
+            return nil
+        }
         let entry = try IncomingStream.Entry(message)
         let stream: IncomingStream =
             if let known = peer.incoming[message.channel] { known } else {
@@ -107,6 +111,18 @@ final class Inbox {
         return true
     }
 
+    private func receiveMarker(_ message: ReceivedMessage, from peer: Peer) throws(WireError) {
+        let marker: StateMarker = try StateMarker(decoding: message.bytes)
+        let stream: IncomingStream =
+            if let known = peer.incoming[message.channel] { known } else {
+                try open(message, from: peer)
+            }
+        guard stream.isReliable, stream.header.flow.channel.isForApplication else {
+            throw .invalid(at: 0)
+        }
+        stream.receive(marker)
+    }
+
     private func open(
         _ message: ReceivedMessage,
         from peer: Peer
@@ -151,9 +167,23 @@ final class Inbox {
         if let known = channels[session]?[channel] { return known }
         let state = IncomingStream.ChannelState()
         guard channel.isForApplication else { return state }
-        guard channels[session]?.count ?? 0 < FlowControl.channelsPerSession else { return nil }
+        if isFull(session) { removeUnusedChannels(of: session) }
+        guard !isFull(session) else { return nil }
         channels[session, default: [:]][channel] = state
         return state
+    }
+
+    private func isFull(_ session: SessionID) -> Bool {
+        channels[session]?.count ?? 0 >= FlowControl.channelsPerSession
+    }
+
+    /// Forgets the channels that have neither an open stream nor unread messages.
+    private func removeUnusedChannels(of session: SessionID) {
+        let used: Set<ObjectIdentifier> = Set(
+            streams.compactMap { $0.channel.map(ObjectIdentifier.init) }
+        )
+        // order: filtering does not depend on it
+        channels[session] = channels[session]?.filter { used.contains(ObjectIdentifier($0.value)) }
     }
 
     private func schedule(_ stream: IncomingStream, isUrgent: Bool) {

@@ -47,6 +47,13 @@ final class IncomingStream {
     private var lastSequence: UInt64 = 0
     /// The cost released since the last acknowledgment.
     private var unreported: Int = 0
+    /// `nil` unless a batch may have to wait for the room's state.
+    private var barriers: StateBarriers?
+    /// The number of batches so far.
+    private var batchCount: Int = 0
+
+    /// The longest that a message waits for the state that its sender had seen, on a LAN.
+    private static let stateTimeout: Duration = .seconds(2)
 
     init(id: UInt64, header: StreamHeader, number: ChannelNumber, peer: Peer, context: Context) {
         self.id = id
@@ -71,13 +78,47 @@ final class IncomingStream {
     func append(_ entry: Entry) {
         assert(peer != nil, "a closed stream takes no messages")
         lastSequence = entry.envelope.sequence
+        batchCount &+= 1
         queue.append(entry, byteCount: entry.cost)
         charge(entry.cost)
     }
 
-    /// Removes the oldest batch, if the stream is admitted.
+    /// Makes the following batches wait until the local state has reached the marker's position.
+    func receive(_ marker: StateMarker) {
+        guard peer != nil, marker.position > context.applied else { return }
+        barriers = barriers ?? StateBarriers()
+        barriers?.add(
+            marker.position,
+            before: batchCount,
+            until: context.now + Self.stateTimeout + context.roundTrip
+        )
+    }
+
+    /// Whether the oldest batch waits for the room's state.
+    ///
+    /// It does not if the sender is outside the view, whose state may never arrive, nor after the
+    /// recipient has left.
+    private func isWaitingForState() -> Bool {
+        guard let barriers, !queue.isEmpty else { return false }
+        let isInView: Bool =
+            context.roster.local(in: header.session)?.id == header.target
+            && context.roster.participants(of: header.session).contains {
+                $0.id == header.flow.source && $0.isPresent
+            }
+        let deadline: Instant? = barriers.deadline(
+            of: batchCount - queue.count,
+            applied: context.applied,
+            now: isInView ? context.now : .distantFuture
+        )
+        if barriers.isEmpty { self.barriers = nil }
+        context.stateDeadline = earliest(context.stateDeadline, deadline)
+        return deadline != nil
+    }
+
+    /// Removes the oldest batch, if the stream is admitted and the batch need not wait.
     func next() -> MessageBatch? {
-        guard let sender, let entry = queue.popFirst() else { return nil }
+        guard let sender, barriers == nil || !isWaitingForState(), let entry = queue.popFirst()
+        else { return nil }
         context.statistics.admitted +=
             header.flow.channel.isForApplication ? UInt64(entry.payloads.count) : 0
         return MessageBatch(entry, on: self, from: sender)

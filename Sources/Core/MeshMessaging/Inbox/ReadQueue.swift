@@ -74,6 +74,9 @@ package final class ReadQueue {
 
     package var isEmpty: Bool { topics.allSatisfy(\.entries.isEmpty) }
 
+    /// Whether the queue has neither a reader nor a message.
+    package var isUnused: Bool { isEmpty && topics.allSatisfy(\.readers.isEmpty) }
+
     package var drops: DropCounts {
         var total: DropCounts = reportedDrops
         total.add(report.drops)

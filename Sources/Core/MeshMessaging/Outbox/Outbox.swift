@@ -26,6 +26,10 @@ final class Outbox {
     private var checkDue: Instant?
     private var expiryDue: Instant?
 
+    /// Above this many transport channels to one peer, idle ones are closed.
+    static let channelHighWater: Int = Limits.channels * 7 / 8
+    private static let channelLowWater: Int = Limits.channels * 3 / 4
+    private static let reclaimInterval: Duration = .milliseconds(20)
     private static let checkInterval: Duration = .milliseconds(250)
     /// The bytes of a datagram that are not available to a batch.
     private static let overhead: Int = Limits.sealOverheadBytes + Envelope.maximumBytes + 88
@@ -37,7 +41,16 @@ final class Outbox {
         for peer in peers { (peer.incoming, peer.outgoing) = ([:], [:]) }
     }
 
-    var deadline: Instant? { scheduled.isEmpty ? earliest(checkDue, expiryDue) : context.now }
+    var deadline: Instant? {
+        scheduled.isEmpty
+            ? earliest(earliest(checkDue, expiryDue), context.reclaimDeadline) : context.now
+    }
+
+    /// The unfinished deliveries of a request; one may appear more than once.
+    func deliveries(of request: RequestID) -> [Delivery] {
+        streams.filter { !$0.isIdle }.flatMap(\.deliveries)
+            .filter { $0.send.request == request && !$0.isFinished }
+    }
 
     /// Queues messages for the participants that are in the session now.
     @discardableResult
@@ -169,6 +182,7 @@ final class Outbox {
     func advance(endpoint: inout Endpoint) {
         let now: Instant = context.now
         if let due = checkDue, due <= now { review(endpoint: &endpoint) }
+        if let due = context.reclaimDeadline, due <= now { reclaimChannels(endpoint: &endpoint) }
         guard let due = expiryDue, due <= now else { return }
         var next: Instant?
         fail(.expired, endpoint: &endpoint) { send in
@@ -187,6 +201,29 @@ final class Outbox {
             stream.transmit(endpoint: &endpoint)
         }
         scheduled.removeAll(keepingCapacity: true)
+    }
+
+    /// Closes the least recently used idle channels of busy connections, and retries the waiting streams.
+    private func reclaimChannels(endpoint: inout Endpoint) {
+        let starved: [OutgoingStream] = streams.filter(\.isStarved)
+        var closed: Set<ObjectIdentifier> = []
+        for peer in peers {
+            let wanted: Int = starved.count { $0.peer === peer }
+            guard peer.outgoing.count + wanted > Self.channelHighWater else { continue }
+            var idle: [OutgoingStream] = []
+            for stream in streams where stream.peer === peer {
+                if stream.isReclaimable(endpoint: endpoint) { idle.append(stream) }
+            }
+            idle.sort { $0.lastProgress < $1.lastProgress }
+            for stream in idle.prefix(peer.outgoing.count + wanted - Self.channelLowWater) {
+                stream.reset(.left, endpoint: &endpoint)
+                routes[stream.header.flow]?.targets[stream.header.target] = nil
+                closed.insert(ObjectIdentifier(stream))
+            }
+        }
+        streams.removeAll { closed.contains(ObjectIdentifier($0)) }
+        for stream in starved { schedule(stream) }
+        context.reclaimDeadline = starved.isEmpty ? nil : context.now + Self.reclaimInterval
     }
 
     private func parts(of message: OutboundMessage, on route: Route, limit: Int) -> [Send.Part] {

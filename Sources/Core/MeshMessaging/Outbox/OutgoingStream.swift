@@ -32,8 +32,12 @@ final class OutgoingStream {
     private var inFlight: Queue<Transmission> = Queue()
     private var receipts: [UInt64: Delivery] = [:]
     private var credit: Int = FlowControl.initialWindow
+    /// The position in the last ``StateMarker`` on the transport channel.
+    private var marked: Position = .zero
+    /// Since when the stream has waited for a transport channel.
+    private var starvedSince: Instant?
 
-    private var lastProgress: Instant = .zero
+    private(set) var lastProgress: Instant = .zero
     private var blockedSince: Instant?
     private var hasReportedBlock: Bool = false
     /// When the log first showed that the sender or the recipient is gone.
@@ -51,6 +55,7 @@ final class OutgoingStream {
     }
 
     var isIdle: Bool { waiting.isEmpty && inFlight.isEmpty && receipts.isEmpty }
+    var isStarved: Bool { starvedSince != nil && peer != nil && !waiting.isEmpty }
     private var isSilent: Bool { peer?.isSilent ?? true }
     private var hasCredit: Bool { inFlight.byteCount < credit }
 
@@ -64,6 +69,16 @@ final class OutgoingStream {
     func isFlushed(through serial: UInt64) -> Bool {
         let oldest: UInt64? = inFlight.first?.serial ?? waiting.first?.send.parts.first?.serial
         return oldest ?? .max > serial
+    }
+
+    /// Whether the stream has a transport channel that it can give up without losing anything.
+    func isReclaimable(endpoint: borrowing Endpoint) -> Bool {
+        guard isIdle, let number else { return false }
+        // A delayed fast message on this channel must not follow a newer one on the next.
+        let channel: Channel = header.flow.channel
+        let mayReorder: Bool = channel.lane == .fast && channel.isForApplication
+        return (!mayReorder || context.now - lastProgress >= .seconds(1) + context.roundTrip)
+            && endpoint.isSettled(number, to: process.nodeID)
     }
 
     func enqueue(_ delivery: Delivery, isAway: Bool) {
@@ -92,6 +107,9 @@ final class OutgoingStream {
                 }
             } catch {
                 if case .refused(.wouldBlock) = error, delivery.send.options.lane == .reliable {
+                    break
+                }
+                if case .refused(.channelLimit) = error, waitsForChannel(delivery, to: peer) {
                     break
                 }
                 delivery.finish(SendFailure(error))
@@ -185,6 +203,7 @@ final class OutgoingStream {
             endpoint.closeChannel(number, to: process.nodeID, now: context.now)
         }
         (number, credit, isStalled) = (nil, FlowControl.initialWindow, false)
+        (marked, starvedSince) = (.zero, nil)
         assert(isIdle)
     }
 
@@ -193,6 +212,18 @@ final class OutgoingStream {
         receipts.sorted { $0.key < $1.key }.map(\.value)
             + (0..<inFlight.count).compactMap { inFlight[$0]?.delivery }
             + (0..<waiting.count).compactMap { waiting[$0] }
+    }
+
+    /// Whether a delivery may wait while idle channels are closed; it gives up if none comes free.
+    private func waitsForChannel(_ delivery: Delivery, to peer: Peer) -> Bool {
+        context.reclaimDeadline = context.reclaimDeadline ?? context.now
+        let since: Instant = max(starvedSince ?? context.now, peer.lastOpening)
+        let options: SendOptions = delivery.send.options
+        let waits: Bool =
+            (options.lane == .reliable || options.isLatest)
+            && (isSilent || context.now - since < .seconds(2) + context.roundTrip * 4)
+        starvedSince = waits ? since : nil
+        return waits
     }
 
     private func transmitPart(
@@ -209,8 +240,21 @@ final class OutgoingStream {
                 name: header.encoded,
                 class: header.flow.trafficClass
             )
-            number = channel
+            (number, starvedSince, peer.lastOpening) = (channel, nil, context.now)
             peer.outgoing[channel] = self
+            if peer.outgoing.count > Outbox.channelHighWater {
+                context.reclaimDeadline = context.reclaimDeadline ?? context.now
+            }
+        }
+        if delivery.send.statePosition != marked {
+            _ = try endpoint.send(
+                StateMarker(delivery.send.statePosition).encoded,
+                on: channel,
+                to: process.nodeID,
+                options: SendOptions(reportsOutcome: false),
+                now: context.now
+            )
+            marked = delivery.send.statePosition
         }
         let part: Send.Part = delivery.send.parts[delivery.transmitted]
         var options: SendOptions = delivery.send.options

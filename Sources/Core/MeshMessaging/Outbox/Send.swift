@@ -41,6 +41,8 @@ final class Send {
     let options: SendOptions
     let wantsReceipt: Bool
     let expiry: Instant?
+    /// The room state that a recipient must have before it reads; zero if it need not wait.
+    let statePosition: Position
     private(set) var report: SendReport = SendReport()
 
     private let context: Context
@@ -70,6 +72,9 @@ final class Send {
         self.context = context
         cost = parts.reduce(0) { $0 + $1.cost }
         expiry = message.expires.map { context.now + $0 }
+        statePosition =
+            message.channel.lane == .reliable && message.channel.isForApplication
+            ? context.lastChange : .zero
         wantsReceipt = message.flags.contains(.receipt)
         messageCount = message.payloads.count
         options = SendOptions(

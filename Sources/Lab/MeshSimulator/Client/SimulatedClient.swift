@@ -119,7 +119,7 @@ final class SimulatedClient {
                 case .success(let record) = result, record.payload != payload
             else { return }
             throw Violation("a move is answered by its own log entry", "\(life) got \(record)")
-        case .accepted, .undelivered, .continued, .blocked, .notice: break
+        case .accepted, .undelivered, .continued, .blocked, .notice, .missedMessages: break
         }
     }
 

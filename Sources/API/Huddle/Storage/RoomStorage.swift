@@ -1,4 +1,3 @@
-import FoundationEssentials
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
@@ -28,26 +27,34 @@ final class RoomStorage {
     private(set) var damagedPath: String?
 
     /// `nil` for a node without files.
-    private let store: RoomStore?
+    private let store: (any RoomFiles)?
     private let database: (any StateDatabase)?
-    /// Keeps the syncs off the node's thread and those that tasks share.
-    private let thread: EventLoop?
+    /// Runs an operation after the earlier ones; the flag says whether it changes the disk.
+    private let schedule: (Bool, @escaping @Sendable () -> Void) -> Void
     private let outcome: Outcome = Outcome()
     private var lastPath: (room: RoomID, path: String)?
 
     init(_ store: RoomStore?, database: (any StateDatabase)?) {
         self.store = store
         self.database = store == nil ? nil : database
-        thread = store == nil ? nil : try? EventLoop(name: "huddle-disk")
+        // A thread of its own keeps the syncs off the node's thread and those that tasks share.
+        let thread: EventLoop? = store == nil ? nil : try? EventLoop(name: "huddle-disk")
+        schedule = { _, operation in
+            if let thread { thread.execute(operation) } else { operation() }
+        }
     }
 
-    private func enqueue(_ operation: @escaping @Sendable () -> Void) {
-        if let thread { thread.execute(operation) } else { operation() }
+    init(_ disk: MemoryDisk, on loop: EventLoop) {
+        store = disk
+        database = disk.isDurable ? disk : nil
+        schedule = { disk.enqueue(isWrite: $0, on: loop, $1) }
     }
+
+    private func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
 
     /// Waits for the operations so far.
     func flush() async {
-        await withCheckedContinuation { continuation in enqueue { continuation.resume() } }
+        await withCheckedContinuation { continuation in schedule(false) { continuation.resume() } }
     }
 
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
@@ -153,9 +160,7 @@ final class RoomStorage {
     /// The rooms whose state this node can go on from.
     var roomsWithState: [RoomID] {
         guard let store, database != nil, let records = try? store.load().records else { return [] }
-        return records.map(\.room).filter {
-            FileManager.default.fileExists(atPath: store.databasePath($0))
-        }
+        return records.map(\.room).filter(store.hasDatabase)
     }
 
     /// Reads a room's state; a damaged one is set aside for the other members to replace.

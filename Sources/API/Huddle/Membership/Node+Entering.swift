@@ -1,0 +1,186 @@
+import MeshConsensus
+import MeshCrypto
+import MeshEngine
+import MeshMessaging
+import MeshTransport
+import MeshWire
+
+/// A way into a room.
+package enum RoomEntry: String, Sendable {
+    case creating, resuming, joining
+}
+
+// The three ways into a room, of which a node takes one at a time.
+extension Node {
+    /// The room that this node is a member of, if any.
+    public var room: Room? {
+        guard case .joined = phase, isCurrent(membership) else { return nil }
+        return Room(node: self, name: currentRoomName, membership: membership)
+    }
+
+    /// How this node is entering a room, if it is.
+    package var entry: RoomEntry? { entering?.kind }
+
+    /// Creates a room that follows `policy`, with this node as its first member.
+    ///
+    /// Throws `alreadyInRoom` if the node is in a room or is entering one.
+    public func createRoom(
+        named name: String,
+        policy: PartitionPolicy = .available
+    ) async throws(HuddleError) -> Room {
+        await waitForCleanup()
+        try requireNoRoom()
+        let membership: MembershipID = membership
+        roomName = name
+        switch await enter(.creating, { .createRoom($0, name: name, policy: policy.inner) }) {
+        case .joined?: return Room(node: self, name: name, membership: membership)
+        case .joinFailed(_, let failure)?: throw HuddleError(failure)
+        default: throw abandoned
+        }
+    }
+
+    /// Returns to the room that was stored last, or returns `nil` if there is none.
+    ///
+    /// If no member is in reach, the node continues alone and merges with the others later; in a
+    /// `majority` room it is suspended until then. Cancelling ends the attempt and keeps the stored
+    /// room. Throws `roomFile` if the stored room cannot be read.
+    public func resumeRoom() async throws(HuddleError) -> Room? {
+        try await resumeRoom(at: [])
+    }
+
+    /// Resumes the stored room, and also looks for members at these addresses.
+    package func resumeRoom(at addresses: [SocketAddress]) async throws(HuddleError) -> Room? {
+        await waitForCleanup()
+        try requireNoRoom()
+        guard let record = try storage.load() else { return nil }
+        if !addresses.isEmpty { dial(addresses) }
+        return try await resume(record)
+    }
+
+    /// Joins the room that `invitation` opens.
+    ///
+    /// Cancelling ends the attempt, and the node can begin another at once. A single-use
+    /// invitation may have been spent by then.
+    public func join(_ invitation: Invitation) async throws(JoinError) -> Room {
+        await waitForCleanup()
+        guard !isStopped else { throw .cancelled }
+        guard !isInOrEnteringRoom else { throw .busy }
+        let membership: MembershipID = membership
+        // The name arrives with the room's state.
+        roomName = ""
+        let search: Task<Void, Never> = Task { await probeNeighbors() }
+        defer { search.cancel() }
+        let stored: [RoomID] = storage.roomsWithState
+        switch await enter(
+            .joining,
+            { .join($0, invitation.target, at: invitation.addresses, stored: stored) }
+        ) {
+        case .invitedBack(_, let granted)?: return try await resume(invited: granted)
+        case .joined?: return Room(node: self, name: currentRoomName, membership: membership)
+        case .joinFailed(_, .notFound)?:
+            guard let address = invitation.addresses.first else { throw .notFound }
+            throw .unreachable(address: address)
+        case .joinFailed(_, let failure)?: throw JoinError(failure)
+        default: throw .cancelled
+        }
+    }
+
+    /// Returns `nil` if the node turns out to have been removed.
+    func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room? {
+        try requireNoRoom()
+        guard !Task.isCancelled else { throw .cancelled }
+        let state: RecoveredState? = try storage.loadState(of: record.secret.room)
+        let membership: MembershipID = membership
+        roomName = record.name
+        storage.record = record
+        switch await enter(.resuming, { .resumeRoom($0, record, state: state) }) {
+        case .joined?: return Room(node: self, name: record.name, membership: membership)
+        case .joinFailed(_, .evicted)?: return nil
+        case .joinFailed(_, let failure)?: throw HuddleError(failure)
+        default: throw abandoned
+        }
+    }
+
+    /// Resumes a stored room with the secret, the roster and the address that an inviter gave.
+    private func resume(invited granted: MeshEngine.RoomRecord) async throws(JoinError) -> Room {
+        guard var record = try? storage.load(granted.secret.room) else { throw .notAdmitted }
+        var roster: Roster? = granted.roster
+        if let known = record.roster { roster?.merge(known) }
+        (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
+        record.secret = granted.secret
+        do {
+            if let room = try await resume(record) { return room }
+        } catch {
+            if error == HuddleError(AdmissionFailure.duplicateIdentity) { throw .ownInvite }
+            if error.kind == .cancelled { throw .cancelled }
+        }
+        throw .notAdmitted
+    }
+
+    var isInOrEnteringRoom: Bool { entryTask != nil || phase == .joined || phase == .connecting }
+
+    private func requireNoRoom() throws(HuddleError) {
+        guard !isStopped else { throw .stopped }
+        guard isInOrEnteringRoom else { return }
+        throw HuddleError(
+            .alreadyInRoom,
+            "this node is already in room '\(roomName)'",
+            hint: "leave that room first",
+            commandHint: "run 'huddle leave' first"
+        )
+    }
+
+    /// Waits until a cancelled entry or a departure has made way for the next entry.
+    private func waitForCleanup() async {
+        if let entryTask, entryTask.isCancelled { _ = await entryTask.value }
+        _ = await departure?.task.value
+    }
+
+    /// Returns the engine's answer, or `nil` if the attempt was given up.
+    private func enter(
+        _ kind: RoomEntry,
+        _ make: (RequestID) -> MeshEngine.Command
+    ) async -> Event? {
+        guard !Task.isCancelled else { return nil }
+        let request: RequestID = takeRequest()
+        let command: MeshEngine.Command = make(request)
+        entering = (request, kind)
+        // A task of its own shows the cancellation to the next caller without delay.
+        let task: Task<Event?, Never> = Task {
+            defer { (entering, entryTask) = (nil, nil) }
+            return await attempt(command, as: request, kind: kind)
+        }
+        entryTask = task
+        return await withTaskCancellationHandler {
+            await task.value
+        } onCancel: {
+            task.cancel()
+        }
+    }
+
+    private func attempt(
+        _ command: MeshEngine.Command,
+        as request: RequestID,
+        kind: RoomEntry
+    ) async -> Event? {
+        var event: Event?
+        if departure == nil {
+            let cancellation: Cancellation = kind == .creating ? .ignored : .endsWait
+            event = await perform(as: request, cancellation: cancellation) { _ in command }
+        }
+        if event == nil, !isStopped, departure == nil, Task.isCancelled {
+            if phase == .joined {
+                event = .joined(request)
+            } else if kind == .joining {
+                _ = try? await leaveRoom()
+            } else {
+                _ = await perform(within: Self.leaveTimeout, cancellation: .ignored) {
+                    .leaveRoom($0)
+                }
+                storage.record = nil
+            }
+        }
+        if case .joined? = event, view?.isUsable == true { await waitForSharedSession() }
+        return event
+    }
+}

@@ -1,0 +1,110 @@
+import MeshCrypto
+import MeshEngine
+import MeshMessaging
+import MeshWire
+
+// Leaving and stopping. Each runs once in a task of its own, so that cancellation cannot cut it
+// short, and every caller waits for that task.
+extension Node {
+    struct Departure {
+        let membership: MembershipID
+        let task: Task<Result<String?, HuddleError>, Never>
+    }
+
+    /// Earlier messages get up to ten seconds, and the room two to confirm.
+    static let leaveTimeout: Duration = .seconds(12)
+
+    /// Tells the room that the node is going, and stops it; ``resumeRoom()`` can return to that room.
+    ///
+    /// Accepted messages are delivered first. Every pending call ends, and every sequence finishes.
+    /// The call ignores cancellation, and any number of callers wait until the node has stopped.
+    public func stop() async {
+        if !isStopped {
+            sends.close()
+            isStopped = true
+            stopTask = Task { await shutDown() }
+        }
+        await stopTask?.value
+    }
+
+    /// Stops without telling the room, like a process that is killed.
+    package func crash() {
+        guard !registry.isClosed else { return }
+        sends.close()
+        isStopped = true
+        stopDriving()
+        lock = nil
+    }
+
+    private func shutDown() async {
+        _ = await departure?.task.value
+        if case .joined = phase {
+            takeSends()
+            let isFlushed: Bool = engine.messaging.isFlushed(
+                through: engine.messaging.serial,
+                in: nil
+            )
+            let request: RequestID = takeRequest()
+            _ = await wait(
+                for: request,
+                within: isFlushed ? .seconds(2) : Self.leaveTimeout,
+                after: .leaveRoom(request)
+            )
+        }
+        await finishSaving()
+        stopDriving()
+        storage.closeDatabase()
+        await storage.flush()
+        // Another node may run with this identity now, in this process or another.
+        lock = nil
+    }
+
+    /// Leaves the room of a handle, and never a later one.
+    func leaveRoom(of membership: MembershipID) async throws(HuddleError) {
+        if isCurrent(membership) || departure?.membership == membership {
+            try await leaveRoom()
+        } else if isStopped || isInOrEnteringRoom {
+            throw isStopped ? .stopped : .membershipEnded
+        }
+    }
+
+    /// Leaves the room for good, or gives up entering one; returns the path of a database that it kept.
+    @discardableResult
+    package func leaveRoom() async throws(HuddleError) -> String? {
+        if let departure { return try await departure.task.value.get() }
+        guard phase != .none || entering != nil else { throw .noRoom }
+        let task: Task<Result<String?, HuddleError>, Never> = Task {
+            defer { departure = nil }
+            do throws(HuddleError) { return .success(try await depart()) } catch {
+                return .failure(error)
+            }
+        }
+        departure = Departure(membership: membership, task: task)
+        return try await task.value.get()
+    }
+
+    private func depart() async throws(HuddleError) -> String? {
+        await dismissPrograms()
+        let room: RoomID? = storage.record?.secret.room
+        // Only a durable member in the view is sure to get what this node has acknowledged.
+        let isSoleCopy: Bool =
+            admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
+            && (view?.isUsable != true || view?.members.count(where: \.isDurable) == 1)
+        let name: String = currentRoomName
+        // A pending entry reports that it was cancelled, not that nothing was found.
+        if let entering { requests.answer(entering.request, with: nil) }
+        guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
+        storage.record = nil
+        guard let room else { return nil }
+        if isSoleCopy { storage.forgetSecrets(of: room, name: name) } else { storage.delete(room) }
+        await storage.flush()
+        guard let failure = storage.failure else {
+            return isSoleCopy ? storage.databasePath(of: room) : nil
+        }
+        throw HuddleError(
+            .roomFile,
+            "left the room, but cannot delete its files: \(failure)",
+            hint: "remove \(configuration.places.rooms)"
+        )
+    }
+}
