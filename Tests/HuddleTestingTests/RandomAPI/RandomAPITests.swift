@@ -1,0 +1,29 @@
+import Foundation
+import HuddleTesting
+import Testing
+
+@Suite("The public API under a random workload")
+struct RandomAPITests {
+    /// `HUDDLE_API_SEEDS=A..B` selects other seeds.
+    @Test("every call ends, tells the truth, and leaves nothing running")
+    @MainActor
+    func workload() async throws {
+        let range = ProcessInfo.processInfo.environment["HUDDLE_API_SEEDS"] ?? "1..12"
+        let bounds = range.split(separator: "..").compactMap { UInt64($0) }
+        try #require(bounds.count == 2 && bounds[0] <= bounds[1], "expected seeds as A..B")
+        var observations: [APIModel.Rule: Int] = [:]
+        for seed in bounds[0]...bounds[1] {
+            let model = APIModel()
+            try await APIWorkload(seed: seed, model: model).run()
+            await model.checkThatNodesAreFreed()
+            observations.merge(model.observations, uniquingKeysWith: +)
+            for (rule, detail) in model.violations {
+                Issue.record("seed \(seed) breaks \(rule): \(detail)")
+            }
+        }
+        guard bounds[1] - bounds[0] >= 11 else { return }
+        for rule in APIModel.Rule.allCases {
+            #expect(observations[rule, default: 0] > 0, "no seed exercised \(rule)")
+        }
+    }
+}
