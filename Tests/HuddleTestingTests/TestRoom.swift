@@ -1,0 +1,58 @@
+import Huddle
+import HuddleTesting
+import Testing
+
+/// A simulated room whose members have all joined one standing session. Member 0 leads both.
+@MainActor
+struct TestRoom {
+    let simulation: Simulation
+    let members: [SimulatedParticipant]
+    let rooms: [Room]
+    let sessions: [Session]
+
+    var network: SimulatedNetwork { simulation.network }
+
+    init(
+        of count: Int,
+        seed: UInt64 = 1,
+        policy: PartitionPolicy = .available,
+        isDurable: Bool = false
+    ) async throws {
+        simulation = Simulation(seed: seed, policy: policy)
+        simulation.network.set(delay: .milliseconds(5))
+        var (rooms, sessions) = ([Room](), [Session]())
+        for index in 0..<count {
+            let member = try await simulation.participant("m\(index)", isDurable: isDurable)
+            let room = try #require(await member.node.room)
+            rooms.append(room)
+            sessions.append(try await member.run { try await room.standingSession("test") })
+        }
+        (members, self.rooms, self.sessions) = (simulation.participants, rooms, sessions)
+        try await simulation.settle(within: .seconds(10))
+    }
+
+    func advance(_ seconds: Double) async { await simulation.advance(by: .seconds(seconds)) }
+
+    /// Runs `body` as a member, with its handle of the session.
+    @discardableResult
+    func run<Result: Sendable>(
+        as index: Int,
+        _ body: @escaping @MainActor (Session) async throws -> Result
+    ) async throws -> Result {
+        try await members[index].run { [session = sessions[index]] in try await body(session) }
+    }
+
+    /// Starts `body` as a member, and returns before it ends.
+    @discardableResult
+    func start<Result: Sendable>(
+        as index: Int,
+        _ body: @escaping @MainActor (Session) async throws -> Result
+    ) async throws -> Task<Result, any Error> {
+        try await run(as: index) { session in Task { try await body(session) } }
+    }
+
+    /// Lets virtual time pass until the task ends, and fails if that takes a minute.
+    func result<Result: Sendable>(of task: Task<Result, any Error>) async throws -> Result {
+        try await members[0].run { try await task.value }
+    }
+}
