@@ -249,6 +249,11 @@ let package = Package(
             dependencies: ["GroupActivities", "Huddle"],
             path: "Sources/Examples/TurnGame"
         ),
+        .executableTarget(
+            name: "CoinRush",
+            dependencies: ["Huddle"],
+            path: "Sources/Examples/CoinRush"
+        ),
 
         // Tests.
         .target(
@@ -352,6 +357,7 @@ let package = Package(
             [
                 "HuddleTesting", "GroupActivities", "Huddle", "MeshEngine", "MeshFaults",
                 "MeshMessaging", "MeshSession", "MeshStore", "MeshTransport", "MeshWire",
+                "CoinRush",
             ]
         ),
         tests("ManualTests", ["Huddle", "GroupActivities", "HuddleSQLite", "HuddleTesting"]),
