@@ -49,14 +49,21 @@ struct SnippetTests {
 
     @Test("every snippet compiles as printed")
     func compiles() throws {
-        // Tools/test-install builds the README's first block, the package manifest.
+        // Tools/test-install builds the package manifests, such as the README's first block.
         let readme = try snippets(in: Self.root.appending(path: "README.md"))
         try #require(readme.count == 2)
         var files = ["main.swift": readme[1]]
         for page in try contents(of: Self.root.appending(path: "Sources/API/Huddle/Huddle.docc"))
         where page.pathExtension == "md" {
-            for (index, snippet) in try snippets(in: page).enumerated() {
-                files["\(page.deletingPathExtension().lastPathComponent)\(index).swift"] = snippet
+            for (index, snippet) in try snippets(in: page).enumerated()
+            where !snippet.contains("import PackageDescription") {
+                let name = "\(page.deletingPathExtension().lastPathComponent)\(index).swift"
+                guard snippet.hasPrefix("// Sources/") else {
+                    files[name] = snippet
+                    continue
+                }
+                let program = try typeCheck(["main.swift": snippet])
+                #expect(program.status == 0, "\(name): \(program.output)")
             }
         }
         #expect(files.count >= 7)
