@@ -2,7 +2,7 @@ import Huddle
 import HuddleTesting
 import Testing
 
-/// A simulated room whose members have all joined one standing session. Member 0 leads both.
+/// A simulated room whose members have all joined one standing session, and whose first member leads.
 @MainActor
 struct TestRoom {
     let simulation: Simulation
