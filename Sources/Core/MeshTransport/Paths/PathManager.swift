@@ -87,7 +87,7 @@ struct PathManager {
         guard let stall = stallTime(health), stall <= now else { return probes }
         if search?.start != stall { search = (stall, 0, now) }
         guard let (_, rounds, next) = search, next <= now else { return probes }
-        let interval: Duration = max(health.probeTimeout, .milliseconds(rounds < 10 ? 100 : 400))
+        let interval: Duration = max(health.probeTimeout, Self.searchInterval(after: rounds))
         search = (stall, rounds + 1, now + interval)
         let needsRelay: Bool = now - stall >= Self.relayDelay || current.remote.kind == .relayed
         probes =
@@ -137,6 +137,11 @@ struct PathManager {
             unique.append(probe)
         }
         return unique.sorted { $0.path.remote.kind < $1.path.remote.kind }
+    }
+
+    /// Backs off, because every member searches for a crashed peer through every other.
+    private static func searchInterval(after rounds: Int) -> Duration {
+        .milliseconds(rounds < 10 ? 100 : rounds < 20 ? 400 : 1000)
     }
 
     private func stallTime(_ health: Health) -> Instant? {
