@@ -179,11 +179,12 @@ final class Inbox {
 
     /// Forgets the channels that have neither an open stream nor unread messages.
     private func removeUnusedChannels(of session: SessionID) {
-        let used: Set<ObjectIdentifier> = Set(
-            streams.compactMap { $0.channel.map(ObjectIdentifier.init) }
-        )
+        var used: Set<Channel> = []
+        for stream in streams where stream.header.session == session && stream.channel != nil {
+            used.insert(stream.header.flow.channel)
+        }
         // order: filtering does not depend on it
-        channels[session] = channels[session]?.filter { used.contains(ObjectIdentifier($0.value)) }
+        channels[session] = channels[session]?.filter { used.contains($0.key) }
     }
 
     private func schedule(_ stream: IncomingStream, isUrgent: Bool) {

@@ -206,7 +206,6 @@ final class Outbox {
     /// Closes the least recently used idle channels of busy connections, and retries the waiting streams.
     private func reclaimChannels(endpoint: inout Endpoint) {
         let starved: [OutgoingStream] = streams.filter(\.isStarved)
-        var closed: Set<ObjectIdentifier> = []
         for peer in peers {
             let wanted: Int = starved.count { $0.peer === peer }
             guard peer.outgoing.count + wanted > Self.channelHighWater else { continue }
@@ -218,10 +217,9 @@ final class Outbox {
             for stream in idle.prefix(peer.outgoing.count + wanted - Self.channelLowWater) {
                 stream.reset(.left, endpoint: &endpoint)
                 routes[stream.header.flow]?.targets[stream.header.target] = nil
-                closed.insert(ObjectIdentifier(stream))
+                streams.removeAll { $0 === stream }
             }
         }
-        streams.removeAll { closed.contains(ObjectIdentifier($0)) }
         for stream in starved { schedule(stream) }
         context.reclaimDeadline = starved.isEmpty ? nil : context.now + Self.reclaimInterval
     }
