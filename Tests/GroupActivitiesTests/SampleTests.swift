@@ -165,7 +165,7 @@ struct SampleTests {
         // is built too, all modules share one folder and `canImport` finds Combine.
         let modules = Peer.products.appendingPathComponent("Modules").path
         for name in try FileManager.default.contentsOfDirectory(atPath: modules) {
-            let isDependency = name.hasPrefix("Mesh") || name.hasPrefix("Huddle.")
+            let isDependency = ["Mesh", "MessageCoding.", "Huddle."].contains(where: name.hasPrefix)
             guard hasAllModules || isDependency else { continue }
             try FileManager.default.createSymbolicLink(
                 atPath: "\(folder)/\(name)",

@@ -53,6 +53,7 @@ struct SnippetTests {
         let readme = try snippets(in: Self.root.appending(path: "README.md"))
         try #require(readme.count == 2)
         var files = ["main.swift": readme[1]]
+        var programs = 0
         for page in try contents(of: Self.root.appending(path: "Sources/API/Huddle/Huddle.docc"))
         where page.pathExtension == "md" {
             for (index, snippet) in try snippets(in: page).enumerated()
@@ -64,9 +65,10 @@ struct SnippetTests {
                 }
                 let program = try typeCheck(["main.swift": snippet])
                 #expect(program.status == 0, "\(name): \(program.output)")
+                programs += 1
             }
         }
-        #expect(files.count >= 7)
+        #expect(programs >= 1 && files.count + programs >= 7)
         let result = try typeCheck(files)
         #expect(result.status == 0, "\(result.output)")
     }

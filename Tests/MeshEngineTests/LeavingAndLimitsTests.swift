@@ -157,17 +157,19 @@ struct LeavingAndLimitsTests {
         #expect(world.run { bulk() == 80 })
     }
 
-    @Test("channels with unread messages run out, with the limit; a session's end gives them back")
+    @Test("channels that await receipts run out, with the limit; a session's end gives them back")
     func outOfChannels() throws {
         let world = try EngineWorld.room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
         let limit = Limits.channels - 3
+        world.nodes[1].readers.paused = Set((0..<limit + 5).map { "c\($0)" })
         for number in 0..<limit + 5 {
-            world.pause("c\(number)", on: 1, true)
-            send("c\(number)", in: session, as: RequestID(2000 + number), by: world)
+            var message = OutboundMessage(session: session, channel: "c\(number)", payload: [1])
+            message.flags = .receipt
+            world.send(message, as: RequestID(2000 + number))
         }
         let reports = { world.reports() }
-        #expect(world.run { reports().count == limit + 5 })
+        #expect(world.run { reports().count == 5 })
         let reasons = reports().flatMap(\.failures).map(\.reason)
         #expect(reasons == Array(repeating: .tooManyChannels(limit: limit), count: 5))
 
@@ -176,13 +178,14 @@ struct LeavingAndLimitsTests {
             .submit(90, .endSession(isExpiry: false), session: session, level: .majority)
         )
         #expect(world.run { world.nodes.allSatisfy { $0.engine.room?.session(session) == nil } })
-        world.run(.seconds(1))
+        #expect(world.run { reports().count == limit + 5 })
+        let failures = reports().flatMap(\.failures).count
         let next = try world.startSession(on: 0, joining: [0, 1], seed: 12)
         for number in 0..<limit {
             send("d\(number)", in: next, as: RequestID(4000 + number), by: world)
         }
         #expect(world.run { reports().count == 2 * limit + 5 })
-        #expect(reports().flatMap(\.failures).count == 5, "channels outlived their session")
+        #expect(reports().flatMap(\.failures).count == failures, "channels outlived their session")
     }
 
     @Test("a session that ends while a reader is full gives its channels back as well")

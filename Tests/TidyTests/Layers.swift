@@ -115,6 +115,7 @@ enum Layers {
         "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
         "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
         "BenchPeer": ["Foundation"],
+        "Examples": ["Foundation"],
         "HuddleControl": ["Foundation", "FoundationEssentials"],
         "HuddleCommand": ["Foundation", "FoundationEssentials", "Glibc", "Synchronization"],
         "HuddleMedia": ["Foundation", "Observation", "Synchronization"],

@@ -101,7 +101,7 @@ struct ReaderDeliveryTests {
     }
 
     @Test(
-        "cancelling a send ends only the wait",
+        "a send that is cancelled on its way reports an unknown outcome and still arrives",
         arguments: [Huddle.Confirmation.delivered, .processed]
     )
     func cancelledSend(confirm: Huddle.Confirmation) async throws {
@@ -119,6 +119,10 @@ struct ReaderDeliveryTests {
             await sender.send(1)
         }
         try await room.recipient.start { await $0.read() }
-        await room.expectDelivery(of: 2)
+        await room.advance(10)
+        let recipient: ParticipantID = try await room.recipient.id()
+        #expect(room.sender.errors == [0: .deadlineExceeded(undelivered: [recipient])])
+        #expect(room.sender.succeeded == [1])
+        #expect(room.recipient.numbers == [0, 1])
     }
 }
