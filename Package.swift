@@ -449,6 +449,14 @@ if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
     add(.unsafeFlags(["-assert-config", "Debug"])) { $0.name == "MeshMessaging" }
 }
 
+// Run-time exclusivity checks cost a sixth of a round trip, so release builds leave them out.
+// Builds for tests and simulations keep them: HUDDLE_OPTIMIZE=core, or =checked to optimize as usual.
+if !["core", "checked"].contains(Context.environment["HUDDLE_OPTIMIZE"]) {
+    add(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))) {
+        $0.path?.hasPrefix("Sources/") == true
+    }
+}
+
 // SwiftPM links all tests into one executable, so `swift test --filter` builds the whole package.
 // HUDDLE_TEST_TARGETS=A,B reduces the package to those targets and their dependencies.
 if let selection = Context.environment["HUDDLE_TEST_TARGETS"], !selection.isEmpty {

@@ -201,6 +201,8 @@ build_product() {
     done
     # Line tables are enough for backtraces and profiles, and take less time than full debug information.
     flags+=(-debug-info-format none -Xswiftc -gline-tables-only)
+    # The builds for tests verify the compiler's intermediate code; this one need not repeat that.
+    flags+=(-Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
     [ -x ".build/release/$1" ] || say "huddle: the first build takes five to ten minutes on two cores"
     # The compiler allocates many small objects; huge pages and larger free lists make that cheaper.
     local malloc=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096:glibc.malloc.top_pad=67108864
