@@ -197,6 +197,7 @@ package final class Messaging {
             // The answer to a last move can be in the same changes as the end.
             for change in changes { ended.apply(change) }
             participations.removeAll { $0 === ended }
+            inbox.keep(ended.transfer.covered, for: ended.port.local)
             ended.transfer.end()
             ended.arbitration.end()
             deliverBacklog()
@@ -344,7 +345,7 @@ package final class Messaging {
             if !isForApplication {
                 own?.receive(batch)
                 hasProtocolWork = true
-            } else if own?.transfer.covered.covers(batch) == true {
+            } else if (own?.transfer.covered ?? stream.covered).covers(batch) {
                 context.statistics.covered += UInt64(batch.payloads.count)
             } else {
                 context.events.append(.received(batch))

@@ -28,6 +28,11 @@ final class Inbox {
         streams.allSatisfy { $0.header.session != session || $0.buffered == $0.queue.byteCount }
     }
 
+    /// Leaves a departing recipient's cut with its streams, whose queues may still hold such messages.
+    func keep(_ cut: StateCut, for recipient: ParticipantID) {
+        for stream in streams where stream.header.target == recipient { stream.covered = cut }
+    }
+
     /// Queues a message and returns its stream, or `nil` if the message is refused.
     func receive(_ message: ReceivedMessage, from peer: Peer) throws(WireError) -> IncomingStream? {
         guard message.bytes.first != StateMarker.code else {

@@ -41,6 +41,8 @@ final class IncomingStream {
     private(set) var buffered: Int = 0
     private(set) var queue: Queue<Entry> = Queue()
     var needsAcknowledgment: Bool = false
+    /// What the recipient's last snapshot contained, once the recipient has left.
+    var covered: StateCut = StateCut()
 
     private let number: ChannelNumber
     private let context: Context
