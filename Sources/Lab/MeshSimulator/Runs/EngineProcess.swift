@@ -18,7 +18,10 @@ package final class EngineProcess: MeshProcess {
     var client: SimulatedClient?
     package private(set) var transfers: Int = 0
     /// Excused steps that are taken a round trip after their datagram was sent.
-    private var awaitedAcknowledgments: Int = 0
+    private var awaitedAcknowledgments: Int {
+        get { client?.records.awaitedAcknowledgments[process.nodeID] ?? 0 }
+        set { client?.records.awaitedAcknowledgments[process.nodeID] = newValue }
+    }
 
     private var engine: Engine
     private let disk: SimulatedDisk?

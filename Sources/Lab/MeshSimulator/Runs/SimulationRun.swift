@@ -46,6 +46,7 @@ package class SimulationRun<Process: MeshProcess> {
     private var second: Int64 = -1
     private var stepsInSecond: [Int] = []
     private var transfersBefore: [Int] = []
+    private var countedIncarnations: [UInt32] = []
     /// What each node's process showed last: what did not change needs no check.
     private var lastMarks: [(incarnation: UInt32, marks: ConsensusMarks)?] = []
     private var epochsSeen: Set<Epoch> = []
@@ -420,6 +421,12 @@ package class SimulationRun<Process: MeshProcess> {
         while stepsInSecond.count <= index {
             stepsInSecond.append(0)
             transfersBefore.append(0)
+            countedIncarnations.append(0)
+        }
+        // A process counts its transfers from zero, so it cannot answer for its predecessor's steps.
+        let incarnation: UInt32 = world.nodes[index].incarnation
+        if exchange(&countedIncarnations[index], with: incarnation) != incarnation {
+            (stepsInSecond[index], transfersBefore[index]) = (0, 0)
         }
         stepsInSecond[index] += 1
         guard stepsInSecond[index] > Bounds.stepsPerSecond else { return }
