@@ -74,7 +74,7 @@ struct DurabilityTests {
         try room[1].shell(
             isWellFormed
                 ? "LC_ALL=C sed -i s/unmistakable/unmistakeble/g \(path)"
-                : "truncate -s 5000 \(path)"
+                : "truncate -s 2500 \(path)"
         )
         #expect(try room[1].run("up", "--detach", "--loopback").output.contains("was damaged"))
         try room[1].eventually("huddle values get topic | grep -x unmistakable")
