@@ -15,7 +15,7 @@ final class ClientRecords {
     var isHurried: Bool = false
     /// The steps that large payloads still justify, beyond the usual bound.
     var transferAllowance: Int = 0
-    /// The excused acknowledgments on their way to each node. They arrive even if it restarts.
+    /// The excused acknowledgments on their way to each node, which arrive even if it restarts.
     var awaitedAcknowledgments: [NodeID: Int] = [:]
     /// The large messages that remain to be sent; they are few because they dominate a run's time.
     var largeSizes: [Int]
