@@ -33,6 +33,9 @@ struct RegressionSeedTests {
             ("a member vetoes an adoption for a leader that has left", .engine, 34_413_827),
             ("a node joins, leaves and joins a session in one step", .engine, 314_477_403),
             ("a restarted member learns the log of a forced view", .engine, 1_014_265_370),
+            ("every other member restarts behind a long link", .engine, 367_009_178),
+            ("a queue starts a relay while large writes are pending", .engine, 367_007_935),
+            ("followers probe a leader whose links are full", .engine, 367_009_313),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

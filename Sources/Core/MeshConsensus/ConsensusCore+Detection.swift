@@ -81,11 +81,9 @@ extension ConsensusCore {
 
     /// Whether anyone but `tag` was heard since `instant`; if nobody was, I am the suspect.
     func hearsOthers(than tag: UInt64, since instant: Instant) -> Bool {
-        guard let view else { return false }
-        return view.members.contains { member in
-            let other = member.process.tag
-            guard other != tag, other != me.tag, let link = links[other] else { return false }
-            return link.lastHeard >= instant
+        // A process outside the view counts too: every other member may have restarted.
+        links.values.contains { link in
+            link.process.tag != tag && link.process != me && link.lastHeard >= instant
         }
     }
 

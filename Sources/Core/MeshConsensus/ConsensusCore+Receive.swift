@@ -14,7 +14,9 @@ extension ConsensusCore {
         let helper = carrier(links.values[index])
         guard links.values[index].isReachable || helper != nil else { return }
         let bytes = encoded(message, to: process, epoch: epoch, flags: flags)
-        if let helper, bytes.count <= ConsensusLimits.relayedBytes {
+        if let helper, bytes.count <= ConsensusLimits.relayedBytes,
+            bytes.count <= Limits.controlBytes || links.values[index].staysBroken(now: now)
+        {
             return sendRelayed(bytes, to: process, through: helper)
         }
         let transfer: Transfer? = Transfer(

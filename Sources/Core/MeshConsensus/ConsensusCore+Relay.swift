@@ -64,6 +64,7 @@ extension ConsensusCore {
                     && (link.detector.probeCount >= Relaying.probes || attempt != nil)
         else { return }
         links.update(tag) {
+            $0.noteBroken(now: now)
             $0.isDeaf = true
             $0.relay = helper
             $0.relayedAt = now
@@ -171,6 +172,7 @@ extension ConsensusCore {
             let wasSilent = now - link.relayedAt > late
             link.relayedAt = now
             guard relay.isDeaf else { return }
+            link.noteBroken(now: now)
             link.deafAt = now
             // Answers take the way of the question. Two that are both deaf settle for one helper: if each
             // had its own and one of them died, its user would go on hearing the other by the second.

@@ -69,7 +69,9 @@ struct FailureDetector: Sendable {
     /// Returns the probe that is due, if any.
     mutating func takeProbe(slack: Duration, now: Instant) -> Probe? {
         guard probeCount == 0 || now >= nextProbe else { return nil }
-        nextProbe = now + .milliseconds(probeCount < 5 ? 10 : 25) + slack / 8
+        // Answers to faster probes would only lengthen the queue that delays the heartbeat.
+        let delay: Duration = slack + queueAllowance(now: now)
+        nextProbe = now + .milliseconds(probeCount < 5 ? 10 : 25) + delay / 8
         defer { probeCount += 1 }
         return probeCount == 0 || probeCount == 4 || probeCount % 8 == 7
             ? .directAndHelpers : .direct

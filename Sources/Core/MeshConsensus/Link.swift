@@ -17,6 +17,8 @@ struct Link: Sendable {
     /// When a relayed message of it came, and when the last that said that it does not hear me.
     var relayedAt: Instant
     var deafAt: Instant
+    /// When either end first reported the current failure of the direct path.
+    var brokenAt: Instant
     /// When a relayed message was last sent to it.
     var relaySentAt: Instant
     var timer: RoundTripTimer = RoundTripTimer()
@@ -39,6 +41,7 @@ struct Link: Sendable {
         directAt = now
         relayedAt = now - .seconds(10)
         deafAt = now - .seconds(10)
+        brokenAt = now
         relaySentAt = now - .seconds(10)
         nextBeacon = now
         upSince = now
@@ -50,6 +53,18 @@ struct Link: Sendable {
     func slack(now: Instant) -> Duration {
         let slack: Duration = timer.slack + diskDelay
         return slack > .zero && now - lastHeard < .seconds(1) + slack * 2 ? slack : .zero
+    }
+
+    /// Call before recording a report that the direct path has failed.
+    mutating func noteBroken(now: Instant) {
+        if !isDeaf, now - deafAt >= Relaying.hold { brokenAt = now }
+    }
+
+    /// Whether the direct path has failed for too long to blame a queue.
+    ///
+    /// Until then large messages are not relayed, because they would be sent twice.
+    func staysBroken(now: Instant) -> Bool {
+        !isReachable || (isDeaf ? now : deafAt) - brokenAt >= Relaying.hold
     }
 
     /// Something came from it without help, so it is heard again.
