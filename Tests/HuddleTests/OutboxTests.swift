@@ -40,7 +40,7 @@ struct OutboxTests {
         #expect(queue.postInAdvance(message(3)))
         queue.close(session)
         #expect(!queue.postInAdvance(message(4)))
-        #expect(queue.take().map(\.message.payloads) == [[[3]]])
+        #expect(queue.take().map(\.message.payloads.array) == [[[3]]])
     }
 
     @Test("what is alike becomes one request, in order; nothing else does")
@@ -57,7 +57,7 @@ struct OutboxTests {
         ] {
             #expect(queue.postInAdvance(message))
         }
-        let taken = queue.take().map(\.message.payloads)
+        let taken = queue.take().map(\.message.payloads.array)
         #expect(taken == [[[1], [2]], [[3]], [[4], [5]], [[6], [6]], [[6]], [[6]], [[8]]])
         #expect(queue.take().isEmpty)
     }
@@ -87,5 +87,13 @@ struct OutboxTests {
             #expect((0..<2000).count { _ in queue.postInAdvance(message) } == count)
             for taken in queue.take() { queue.refund(taken.advance) }
         }
+    }
+}
+
+extension SendQueue {
+    fileprivate func take() -> [Submission] {
+        var taken = Ring<Submission>()
+        take(into: &taken)
+        return taken.elements
     }
 }

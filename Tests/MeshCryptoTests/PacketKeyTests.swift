@@ -46,9 +46,8 @@ private struct Pair: ~Copyable {
 
     mutating func seal(_ plaintext: [UInt8], now: Instant = .zero) throws(KeyError) -> [UInt8] {
         var packet: [UInt8] = [9, 9, 9]
-        DataHeader.append(receiverIndex: near.remoteIndex, to: &packet)
-        packet += plaintext
-        _ = try near.sealing.seal(from: 3, in: &packet, now: now)
+        let index = near.remoteIndex
+        _ = try near.sealing.seal(plaintext.raw, to: index, into: &packet, now: now)
         return Array(packet.dropFirst(3))
     }
 
@@ -245,19 +244,6 @@ struct PacketKeyTests {
         #expect(closed == .exhausted)
         let isDue5 = pair.far.wantsRekey(now: .zero)
         #expect(isDue5)
-    }
-
-    @Test("sealing without a header in the buffer is refused and changes nothing")
-    func tooShort() {
-        var pair = Pair(.chacha20Poly1305)
-        for offset in [-1, 5, 20, 21, Int.max] {
-            var buffer = fill(0, 20)
-            #expect(throws: KeyError.tooShort) {
-                _ = try pair.near.sealing.seal(from: offset, in: &buffer, now: .zero)
-            }
-            #expect(buffer == fill(0, 20))
-        }
-        #expect(pair.near.sealing.counter == 0)
     }
 
     @Test("DATA with reserved bytes set is no DATA")

@@ -209,12 +209,10 @@ struct Run: ~Copyable {
 
     /// The responder's DATA 0: AUTH, padded.
     mutating func dataZero() throws -> [UInt8] {
-        var packet: [UInt8] = []
-        DataHeader.append(receiverIndex: responder.remoteIndex, to: &packet)
-        packet.append(Authentication.frameType)
-        packet += authentication.encode()
-        while packet.count % 16 != 0 { packet.append(0) }
-        _ = try responder.sealing.seal(from: 0, in: &packet, now: .zero)
+        var (plaintext, packet) = ([Authentication.frameType] + authentication.encode(), [UInt8]())
+        while plaintext.count % 16 != 0 { plaintext.append(0) }
+        let index = responder.remoteIndex
+        _ = try responder.sealing.seal(plaintext.raw, to: index, into: &packet, now: .zero)
         return packet
     }
 }

@@ -106,13 +106,14 @@ struct EngineTests {
         let world = try room(3)
         let session = try world.startSession(on: 0, joining: [0, 1, 2])
         var message = OutboundMessage(session: session, channel: "talk", payload: [])
-        message.payloads = (0..<3000).map { [UInt8](repeating: UInt8($0 & 255), count: $0 % 70) }
-        message.payloads[1000] = [UInt8](repeating: 1, count: 5000)
+        var payloads = (0..<3000).map { [UInt8](repeating: UInt8($0 & 255), count: $0 % 70) }
+        payloads[1000] = [UInt8](repeating: 1, count: 5000)
+        message.payloads = PayloadList(payloads)
         world.send(message, as: 1000, from: 1)
         let report = { world.report(1000, on: 1) }
         #expect(world.run { report() != nil })
         #expect(report()?.delivered.count == 2)
-        for receiver in [0, 2] { #expect(world.payloads(receiver) == message.payloads) }
+        for receiver in [0, 2] { #expect(world.payloads(receiver) == payloads) }
     }
 
     @Test("a message to an unknown session, or too large, is refused whole with the reason")

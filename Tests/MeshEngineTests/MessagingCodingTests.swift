@@ -44,7 +44,7 @@ enum MessagingSamples {
         acknowledgment.encode(into: &writer)
         let body = MessageBody.gather([Array("hi".utf8), []], upTo: 100)[0]
         return [
-            "stream.header": header.encoded, "stream.batch": envelope.encoded + body.bytes,
+            "stream.header": header.encoded, "stream.batch": envelope.encoded.bytes + body.bytes,
             "stream.acknowledgment": writer.bytes, "state.cut": cut.encoded,
             "state.answer": answer.encoded,
         ]

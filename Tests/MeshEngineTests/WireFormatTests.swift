@@ -198,7 +198,7 @@ struct WireFormatTests {
     /// What one connection puts into its packets, in the steps that the article tells.
     private static func packetVectors() -> [(String, [UInt8])] {
         var now = Instant(nanoseconds: 1_000_000_000)
-        var connection = Connection(configuration: TransportConfiguration(), seed: 1, now: now)
+        let connection = Connection(configuration: TransportConfiguration(), now: now)
         connection.adopt(space: 0, resumed: false, now: now)
         var number: UInt64 = 0
         func packet() -> [UInt8] {
@@ -216,12 +216,12 @@ struct WireFormatTests {
         let message = [UInt8](repeating: 7, count: 3000)
         let token = try? connection.send(message, on: 0, now: now)
         _ = packet()
-        if let token { connection.cancel(token, now: now) }
+        if let token { connection.cancel(token) }
         let cancel = packet()
         let channel = (try? connection.openChannel(name: Array("pen".utf8), class: .normal)) ?? 0
         _ = packet()
         var bytes: [UInt8] = []
-        AcknowledgmentFrame(ranges: [0...3], delay: 0).encode(into: &bytes)
+        Frame.acknowledgment(AcknowledgmentFrame(ranges: [0...3], delay: 0)).encode(into: &bytes)
         try? connection.receive(bytes.raw, space: 0, number: 0, now: now)
         let options = SendOptions(lane: .fast, key: 1, isLatest: true)
         _ = try? connection.send([0xcc], on: channel, options: options, now: now)

@@ -1,6 +1,7 @@
-import MeshTransport
 import MeshWire
 import Testing
+
+@testable import MeshTransport
 
 @Suite("The fast lane")
 struct ConnectionFastTests {
@@ -112,9 +113,8 @@ struct ConnectionFastTests {
             link.jitter = .milliseconds(5)
             var pair = ConnectionPair(seed: seed, link: link)
             let channel = try pair.left.openChannel(name: [1], class: .fast)
-            var last: SendToken?
             for index in 0..<30 {
-                last = try pair.left.send(
+                _ = try pair.left.send(
                     pattern(index, index == 29 ? 3000 : 100),
                     on: channel,
                     options: SendOptions(lane: .fast, key: 7, isLatest: true),
@@ -126,8 +126,7 @@ struct ConnectionFastTests {
             let messages = pair.received(.right)
             #expect(messages.last?.bytes == pattern(29, 3000))
             #expect(messages.filter { $0.sequence == 29 }.count == 1)
-            let token = try #require(last)
-            #expect(pair.outcomes(.left)[token] == .delivered)
+            #expect(pair.left.lanes.isSettled(channel))
         }
     }
 
@@ -182,9 +181,9 @@ struct ConnectionFastTests {
         pair.run(for: .milliseconds(300))
         let before = pair.packets[0]
         let answers = [
-            pair.left.sendControl(machine: 1, [UInt8](repeating: 1, count: 500)),
-            pair.left.sendControl(machine: 2, [2]),
-            pair.left.sendControl(machine: 1, [UInt8](repeating: 1, count: 1165)),
+            pair.left.sendControl(machine: .consensus, [UInt8](repeating: 1, count: 500)),
+            pair.left.sendControl(machine: .clock, [2]),
+            pair.left.sendControl(machine: .consensus, [UInt8](repeating: 1, count: 1165)),
         ]
         #expect(answers == [true, true, false])
         pair.flush { _, _, _ in false }
@@ -192,7 +191,7 @@ struct ConnectionFastTests {
         pair.run(for: .milliseconds(300))
         let controls = pair.events[1].compactMap { event -> UInt8? in
             guard case .control(let machine, _) = event else { return nil }
-            return machine
+            return machine.rawValue
         }
         #expect(controls.sorted() == [1, 2])
     }

@@ -104,7 +104,7 @@ struct ConnectionHostileTests {
 
     @Test("a frame that breaks the protocol is told apart", arguments: attacks)
     func violation(_ attack: Attack) {
-        var connection = Self.connection()
+        let connection = Self.connection()
         var content: [UInt8] = []
         for frame in attack.frames { frame.encode(into: &content) }
         var thrown: ProtocolViolation?
@@ -119,9 +119,8 @@ struct ConnectionHostileTests {
     static let start = Instant(nanoseconds: 1_000_000_000)
 
     static func connection() -> Connection {
-        var connection = Connection(
+        let connection = Connection(
             configuration: TransportConfiguration(),
-            seed: 1,
             now: start
         )
         connection.adopt(space: 1, resumed: false, now: start)
@@ -130,7 +129,7 @@ struct ConnectionHostileTests {
 
     @Test("bytes beyond a limit break the protocol, though nobody told a new one")
     func windowExceeded() {
-        var connection = Self.connection()
+        let connection = Self.connection()
         var number: UInt64 = 0
         var thrown: ProtocolViolation?
         // The second message is held behind the missing first.
@@ -156,7 +155,7 @@ struct ConnectionHostileTests {
 
     @Test("a claim of 16 MiB buffers what came, in every channel")
     func claims() throws {
-        var connection = Self.connection()
+        let connection = Self.connection()
         for index in 0..<1000 {
             var content: [UInt8] = []
             Self.message(UInt64(index), 0, total: Limits.messageBytes, offset: 0, 100)
@@ -168,7 +167,7 @@ struct ConnectionHostileTests {
 
     @Test("more than 1,024 channels break the protocol")
     func channels() {
-        var connection = Self.connection()
+        let connection = Self.connection()
         var thrown: ProtocolViolation?
         for index in 0..<2000 where thrown == nil {
             var content: [UInt8] = []
@@ -190,7 +189,7 @@ struct ConnectionHostileTests {
 
     @Test("partial fast messages stay few, small and young")
     func partials() throws {
-        var connection = Self.connection()
+        let connection = Self.connection()
         for index in 0..<500 {
             var content: [UInt8] = []
             Frame.fast(
@@ -211,7 +210,7 @@ struct ConnectionHostileTests {
 
     @Test("acknowledgments stay within 64 ranges and a packet when every other packet is lost")
     func ranges() throws {
-        var connection = Self.connection()
+        let connection = Self.connection()
         for index in 0..<5000 {
             try connection.receive(
                 [Frame.Kind.ping].raw,
@@ -290,27 +289,25 @@ struct ConnectionHostileTests {
 
     // MARK: The end and the return
 
-    @Test("CLOSE leaves at once, and at most three times while the peer talks")
+    @Test("the peer's CLOSE ends every open send, and nothing leaves afterwards")
     func close() throws {
         var pair = ConnectionPair()
         let channel = try pair.left.openChannel(name: [1], class: .normal)
         pair.run(for: .milliseconds(100))
         pair.link.isDown = true
         let token = try pair.left.send([1], on: channel, now: pair.now)
-        pair.left.close(reason: .leaving, text: "bye")
+        var bytes: [UInt8] = []
+        Frame.close(.leaving, text: "bye").encode(into: &bytes)
+        pair.deliver(.init(to: .left, space: 1, number: 1000, bytes: bytes))
         let before = pair.packets[0]
-        pair.run(for: .seconds(1))
-        #expect(pair.packets[0] == before + 1)
+        pair.link.isDown = false
+        _ = try pair.right.send([2], on: 0, now: pair.now)
+        pair.run(for: .seconds(4))
+        #expect(pair.packets[0] == before)
         #expect(pair.outcomes(.left) == [token: .peerLost])
         #expect(throws: SendError.closed) { try pair.left.send([], on: channel, now: pair.now) }
-        pair.link.isDown = false
-        for _ in 0..<20 {
-            _ = try? pair.right.send([2], on: 0, now: pair.now)
-            pair.run(for: .milliseconds(200))
-        }
-        #expect(pair.packets[0] <= before + 3)
-        #expect(pair.events[1].contains(.closedByPeer(.leaving, text: "bye")))
-        #expect(pair.right.isClosed)
+        #expect(pair.events[0].last == .closedByPeer(.leaving, text: "bye"))
+        #expect(pair.left.isClosed)
     }
 
     @Test("a dead peer costs bounded bytes, and each open send ends with `peerLost`")
@@ -414,7 +411,7 @@ struct ConnectionHostileTests {
         link.loss = 0.6
         var pair = ConnectionPair(seed: 12, link: link)
         let grant = Frame.grant([UInt8](repeating: 9, count: 68))
-        pair.left.sendEndpointFrame(grant, untilAcknowledged: true)
+        pair.left.sendEndpointFrame(grant)
         pair.run(for: .seconds(10))
         #expect(pair.events[1].contains(.endpointFrame(grant)))
         let before = pair.events[1].count

@@ -6,8 +6,8 @@ import Testing
 struct ConnectionLongevityTests {
     /// Two connections without a link between them: what one builds, the other takes at once.
     private struct Direct {
-        var left = Connection(configuration: .init(), seed: 1, now: .zero)
-        var right = Connection(configuration: .init(), seed: 2, now: .zero)
+        var left = Connection(configuration: .init(), now: .zero)
+        var right = Connection(configuration: .init(), now: .zero)
         var now = Instant.zero
         var numbers: [UInt64] = [0, 0]
         var messages: [[UInt8]] = []
@@ -120,15 +120,11 @@ struct ConnectionLongevityTests {
         link.loss = 0.1
         link.jitter = .milliseconds(5)
         link.duplication = 0.1
-        var pair = ConnectionPair(seed: UInt64(bits), link: link)
-        let channel = try pair.left.openChannel(name: [1], class: .normal)
-        pair.run(for: .seconds(1))
         let edge = UInt64(1) << UInt64(bits)
         let first = edge - 40
-        let outgoing = try #require(pair.left.outgoing.index(of: channel))
-        let incoming = try #require(pair.right.incoming.index(of: channel))
-        pair.left.outgoing[outgoing].base = first
-        pair.right.incoming[incoming].next = first
+        var pair = ConnectionPair(seed: UInt64(bits), link: link, firstSequence: first)
+        let channel = try pair.left.openChannel(name: [1], class: .normal)
+        pair.run(for: .seconds(1))
         pair.jump(to: first)
         for index in 0..<300 {
             _ = try pair.left.send(pattern(index, index * 13), on: channel, now: pair.now)
@@ -196,7 +192,7 @@ struct ConnectionLongevityTests {
         }
         #expect(seconds[1] < alive / 20, "\(seconds)")
         #expect(seconds.suffix(10).allSatisfy { $0 <= 5 * 1168 }, "\(seconds)")
-        #expect(pair.left.spaces.reduce(0) { $0 + $1.sent.count } < 2000)
+        #expect(pair.left.recovery.spaces.elements.reduce(0) { $0 + $1.sent.count } < 2000)
     }
 
     @Test("what is remembered of lost packets stays bounded, and goes (picoquic#1505)")
@@ -211,7 +207,7 @@ struct ConnectionLongevityTests {
         for _ in 0..<200 {
             while (try? pair.left.send(pattern(0, 20_000), on: channel, now: pair.now)) != nil {}
             pair.run(until: pair.now + .milliseconds(20), while: { _ in true }) { _, _, _ in true }
-            most = max(most, pair.left.spaces.reduce(0) { $0 + $1.sent.count })
+            most = max(most, pair.left.recovery.spaces.elements.reduce(0) { $0 + $1.sent.count })
         }
         #expect(pair.left.statistics.packetsLost > 1000)
         // Three round trips of a queue of 100 ms.
@@ -219,13 +215,13 @@ struct ConnectionLongevityTests {
         pair.run(until: pair.now + .seconds(10), while: { $0.left.statistics.queuedBytes > 0 })
         pair.link = ConnectionPair.Link()
         pair.run(for: .seconds(7))
-        #expect(pair.left.spaces.reduce(0) { $0 + $1.sent.count } < 8)
+        #expect(pair.left.recovery.spaces.elements.reduce(0) { $0 + $1.sent.count } < 8)
     }
 
     @Test("30 % loss and reordering: 64 ranges at most, in a packet, at a flat price (msquic#5450)")
     func rangeExplosion() throws {
         var generator = SeededGenerator(seed: 5)
-        var connection = Connection(configuration: .init(), seed: 1, now: .zero)
+        let connection = Connection(configuration: .init(), now: .zero)
         connection.adopt(space: 1, resumed: false, now: .zero)
         let clock = ContinuousClock()
         var blocks: [Duration] = []
@@ -258,7 +254,7 @@ struct ConnectionLongevityTests {
             blocks.append((clock.now - start) / max(numbers.count, 1))
         }
         #expect(most == 64)
-        #expect(connection.spaces[0].received.ranges.count <= 65)
+        #expect(connection.recovery.spaces[0].incoming.received.ranges.count <= 65)
         // The ranges are all there after ten blocks; a price that grows with the packets would be forty times it.
         let early = try #require(blocks[10..<60].min())
         let late = try #require(blocks[350...].min())

@@ -66,14 +66,15 @@ struct ConnectionPair {
     init(
         seed: UInt64 = 1,
         configuration: TransportConfiguration = TransportConfiguration(),
-        link: Link = Link()
+        link: Link = Link(),
+        firstSequence: UInt64 = 0
     ) {
         // Packets of one size, so that tests can count them; the search for larger ones has its own.
         var configuration = configuration
         configuration.datagramBytes = Limits.datagramFloorBytes
         let now: Instant = .zero + .seconds(1)
-        left = Connection(configuration: configuration, seed: seed, now: now)
-        right = Connection(configuration: configuration, seed: seed + 1, now: now)
+        left = Connection(configuration: configuration, firstSequence: firstSequence, now: now)
+        right = Connection(configuration: configuration, firstSequence: firstSequence, now: now)
         network = VirtualNetwork(seed: seed, start: now, isOrdered: true)
         network.latency = .zero
         network.faults.setAll(link.conditions)

@@ -44,7 +44,7 @@ struct ConnectionPropertyTests {
                     now: pair.now
                 )
                 sent[index].append((bytes, token))
-                if generator.happens(0.1) { pair.left.cancel(token, now: pair.now) }
+                if generator.happens(0.1) { pair.left.cancel(token) }
             }
             pair.run(for: .milliseconds(Int64.random(in: 1...400, using: &generator)))
             if generator.happens(0.05) {

@@ -13,7 +13,7 @@ struct ConnectionRecoveryTests {
         private var peerNumber: UInt64 = 0
 
         init() throws {
-            connection = Connection(configuration: TransportConfiguration(), seed: 1, now: now)
+            connection = Connection(configuration: TransportConfiguration(), now: now)
             connection.adopt(space: 1, resumed: false, now: now)
             try flush()
         }
@@ -269,7 +269,7 @@ struct ConnectionRecoveryTests {
         }
         let channel = try pair.left.openChannel(name: [1, 2, 3], class: .normal)
         for index in 0..<30 {
-            pair.left.sendControl(machine: 1, [UInt8](repeating: 1, count: index))
+            pair.left.sendControl(machine: .consensus, [UInt8](repeating: 1, count: index))
             _ = try pair.left.send(pattern(index, index * 97), on: channel, now: pair.now)
             pair.run(for: .milliseconds(20))
         }
@@ -348,7 +348,7 @@ struct ConnectionRecoveryTests {
         var pair = ConnectionPair(link: link)
         let channel = try pair.left.openChannel(name: [1], class: .normal)
         pair.run(for: .seconds(1))
-        pair.left.sendControl(machine: 1, [])
+        pair.left.sendControl(machine: .consensus, [])
         var index = 0
         pair.filter = { side, content, _ in
             guard side == .left, content.count > 1000 else { return true }
@@ -399,7 +399,6 @@ struct ConnectionRecoveryTests {
         let packets = pair.packets[0] + pair.packets[1] - before
         #expect(packets >= 20)
         #expect(packets <= 80)
-        #expect(!pair.left.isIdle(now: pair.now))
     }
 
     @Test("a second of silence is `quiet`, the next packet is `heard`")
@@ -416,7 +415,7 @@ struct ConnectionRecoveryTests {
         #expect(pair.events[0].contains(.heard))
         pair.link.isDown = true
         pair.run(for: .seconds(11))
-        #expect(pair.left.isIdle(now: pair.now))
+        #expect(pair.left.isQuiet)
     }
 
     @Test("the pacer wakes 1,000 times a second at most (quic-go#2601)")

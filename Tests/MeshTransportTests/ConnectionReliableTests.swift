@@ -44,7 +44,7 @@ struct ConnectionReliableTests {
 
     @Test("a message above the limit is refused with it before anything is queued")
     func tooLarge() throws {
-        var pair = ConnectionPair()
+        let pair = ConnectionPair()
         let large = [UInt8](repeating: 0, count: Limits.messageBytes + 1)
         let error = #expect(throws: SendError.self) {
             try pair.left.send(large, on: 0, now: pair.now)
@@ -297,7 +297,7 @@ struct ConnectionReliableTests {
         let first = try pair.left.send([1], on: channel, now: pair.now)
         let second = try pair.left.send([2], on: channel, now: pair.now)
         let third = try pair.left.send([3], on: channel, now: pair.now)
-        pair.left.cancel(second, now: pair.now)
+        pair.left.cancel(second)
         pair.run(for: .seconds(1))
         #expect(pair.received(.right).map(\.bytes) == [[1], [3]])
         #expect(
@@ -315,7 +315,7 @@ struct ConnectionReliableTests {
             for index in 0..<5 {
                 _ = try pair.left.send(pattern(index, 3000), on: channel, now: pair.now)
             }
-            pair.left.closeChannel(channel, now: pair.now)
+            pair.left.closeChannel(channel)
             #expect(throws: SendError.closed) {
                 try pair.left.send([], on: channel, now: pair.now)
             }

@@ -51,8 +51,8 @@ struct ConnectionStoredTests {
         #expect(thrown == .windowExceeded(0))
         #expect(try acknowledged(&connection) == [0...number - 1])
         // All that was acknowledged is there.
-        let channel = try #require(connection.incoming.index(of: 0))
-        #expect(connection.incoming[channel].slots.keys.sorted() == Array(1...number))
+        let channel = connection.lanes.receiver.channels[0]
+        #expect(channel.slots.keys.sorted() == Array(1...number))
     }
 
     @Test("a packet that breaks the protocol is not acknowledged, whatever else it holds")
@@ -90,8 +90,8 @@ struct ConnectionStoredTests {
             for _ in 0..<100 {
                 pair.run(for: .milliseconds(20))
                 let delivered = pair.outcomes(.left).count
-                let held = pair.right.incoming.index(of: channel).map {
-                    Int(pair.right.incoming[$0].next) + pair.right.incoming[$0].slots.count
+                let held = pair.right.lanes.receiver.channels.channel(channel).map {
+                    Int($0.next) + $0.slots.count
                 }
                 #expect(delivered <= held ?? 0)
             }

@@ -31,7 +31,7 @@ struct DriftTests {
                 sample.acknowledged = 2 * Self.packet
                 sample.acknowledgedOfTag = 2 * Self.packet
                 sample.packets = .init(all: 2, tagged: 2)
-                sample.roundTrip = .nanoseconds(Int64(rtt * 1e9))
+                sample.roundTrip = Int64(rtt * 1e9)
                 sample.rate = rate ?? Double(count * Self.packet) / rtt
                 sample.isFull = isFull
                 sample.inFlight = drift.window
@@ -63,7 +63,7 @@ struct DriftTests {
         script.round(rtt: 0.02)
         script.round(rtt: 0.02, lost: 2)
         #expect(script.drift.window == 80 * Script.packet)
-        #expect(script.drift.rate(smoothed: .milliseconds(20)) == 2 * 80 * 1200 / 0.02)
+        #expect(script.drift.rate(smoothed: 20 * .millisecond) == 2 * 80 * 1200 / 0.02)
     }
 
     @Test("nobody's window grows while the application has nothing to send")
@@ -83,7 +83,7 @@ struct DriftTests {
     func restart() {
         var script = Script.cruising(rtt: 0.001, rate: 1e8)
         var ping = AckSample()
-        (ping.acknowledged, ping.roundTrip) = (48, .milliseconds(1))
+        (ping.acknowledged, ping.roundTrip) = (48, .millisecond)
         script.now += .seconds(2)
         script.drift.take(ping, now: script.now)
         #expect(script.drift.window == 10 * Script.packet)
@@ -96,7 +96,7 @@ struct DriftTests {
         var script = Script.cruising(rtt: 0.001, rate: 1e8)
         script.round(rtt: 8, packets: 2)
         var ping = AckSample()
-        (ping.acknowledged, ping.roundTrip) = (48, .milliseconds(1))
+        (ping.acknowledged, ping.roundTrip) = (48, .millisecond)
         for _ in 0..<2 {
             script.now += .seconds(1)
             script.drift.take(ping, now: script.now)

@@ -306,8 +306,8 @@ import Testing
         network.run(for: .seconds(1))
         let granted = receiver.granted.count
         let bytes = row == 3 ? own : foreign
-        sender.endpoint.peer(receiver.nodeID)?.connection
-            .sendEndpointFrame(.grant(bytes), untilAcknowledged: true)
+        sender.endpoint.table.peer(receiver.nodeID)?.connection
+            .sendEndpointFrame(.grant(bytes))
         network.run(for: .seconds(1))
         #expect(receiver.granted.count == granted)
         #expect(receiver.violations == (row == 3 ? 0 : 1))
@@ -318,8 +318,8 @@ import Testing
     @Test("a peer that broke the protocol may come again after a second, not before")
     func penalty() throws {
         let (network, a, b) = Network.pair()
-        a.endpoint.peer(b.nodeID)?.connection
-            .sendEndpointFrame(.grant(Grant.encode(Network.room())), untilAcknowledged: false)
+        a.endpoint.table.peer(b.nodeID)?.connection
+            .sendEndpointFrame(.grant(Grant.encode(Network.room())))
         network.run(for: .milliseconds(200))
         #expect(b.violations == 1)
         a.endpoint.dial(.member(address: b.address, expected: b.nodeID), now: network.now)

@@ -37,7 +37,7 @@ import Testing
         #expect(guest.granted.count == 1)
         #expect(host.endpoint.statistics.guesses == 0)
         #expect(host.endpoint.statistics.violations == 0)
-        #expect(host.endpoint.halfOpen.isEmpty)
+        #expect(host.endpoint.responder.halfOpen.isEmpty)
     }
 
     @Test("S04: no cut or extended datagram is taken, and none traps") func wrongLengths() throws {
@@ -141,7 +141,7 @@ import Testing
         #expect(b.endpoint.statistics.handshakes == 1)
         #expect(a.endpoint.statistics.wrongSource >= 1)
         #expect(b.endpoint.statistics.wrongSource >= 1)
-        #expect(b.endpoint.halfOpen.isEmpty)
+        #expect(b.endpoint.responder.halfOpen.isEmpty)
     }
 
     /// `count` datagrams of `byteCount` random bytes behind `front`.
@@ -178,7 +178,7 @@ import Testing
         _ = a.endpoint.poll(now: network.now, into: &batch)
         #expect(a.endpoint.statistics.sent == sent)
         #expect(batch.isEmpty)
-        #expect(a.endpoint.halfOpen.isEmpty)
+        #expect(a.endpoint.responder.halfOpen.isEmpty)
         #expect(a.endpoint.statistics.wrongMAC >= 2000)
         #expect(a.endpoint.statistics.unknownIndex >= 2000)
         let channel = try b.endpoint.openChannel(to: a.nodeID, name: [1], class: .normal)
@@ -250,14 +250,14 @@ import Testing
             }
         }
         flood(0..<2000)
-        #expect(host.endpoint.halfOpen.count <= 32)
+        #expect(host.endpoint.responder.halfOpen.count <= 32)
         #expect(host.endpoint.statistics.retries == 2000 - 32)
         joiner.endpoint.dial(.member(address: host.address, expected: nil), now: network.now)
         for step in 0..<30 {
             flood((2000 + step * 60)..<(2060 + step * 60))
             network.run(for: .milliseconds(100))
         }
-        #expect(host.endpoint.halfOpen.count <= 128)
+        #expect(host.endpoint.responder.halfOpen.count <= 128)
         #expect(joiner.connected.count == 1)
         let ratio = answered.map { Double($0.value) / Double(received[$0.key] ?? 1) }.max() ?? 0
         #expect(ratio > 0)

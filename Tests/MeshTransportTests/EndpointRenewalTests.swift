@@ -99,7 +99,7 @@ struct EndpointRenewalTests {
         #expect(a.disconnected.isEmpty)
         #expect(a.connected.count == 1)
         #expect(b.connected.count == 1)
-        #expect(a.endpoint.indices.count <= 3)
+        #expect(a.endpoint.context.indices.count <= 3)
     }
 
     @Test("S71: two rekeys at once lose nothing", arguments: 1...4)

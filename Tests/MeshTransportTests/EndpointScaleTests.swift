@@ -64,7 +64,7 @@ struct EndpointScaleTests {
             _ = try hub.endpoint.send(message, on: slow.1, to: slow.0, now: network.now)
         }
         network.run(for: .milliseconds(500))
-        #expect(hub.endpoint.peer(slow.0)?.connection.statistics.queuedBytes ?? 0 > 30 << 20)
+        #expect(hub.endpoint.table.peer(slow.0)?.connection.statistics.queuedBytes ?? 0 > 30 << 20)
         let after = try turn(network, hub, channels)
         // Were it looked at message by message, it would be a hundred times as much.
         #expect(after < before * 8, "\(before) then \(after)")

@@ -27,11 +27,13 @@ struct EndpointSimultaneousTests {
 
     /// Notes whether the younger of the two pairs of `node` is the one that yielded.
     private func observe(_ node: Network.Node, _ peer: NodeID, _ outcome: inout Outcome) {
-        guard let peer = node.endpoint.peer(peer), let current = peer.current,
+        guard let peer = node.endpoint.table.peer(peer), let current = peer.current,
             let previous = peer.previous, previous.established > current.established
         else { return }
         outcome.hasYielded = true
-        let space = peer.connection.spaces.first { $0.identifier == previous.space }
+        let space = peer.connection.recovery.spaces.elements.first {
+            $0.identifier == previous.space
+        }
         if space?.largestAcknowledged != nil { outcome.isAcknowledged = true }
     }
 

@@ -8,7 +8,7 @@ struct PathManagerTests {
     @Test("the search slows to one round a second, and a new address is tried at once")
     func backOff() throws {
         var paths = PathManager(NetworkPath(SocketAddress(10, 0, 0, 1, port: 7000)), now: .zero)
-        let health = PathManager.Health(unacknowledgedSince: .zero, probeTimeout: .milliseconds(10))
+        let health = PathManager.Health(unacknowledgedSince: .zero, probeTimeout: 10 * .millisecond)
         var rounds: [Instant] = []
         while let due = paths.deadline(health), due < .zero + .seconds(20) {
             let probes = paths.takeProbes(health, relays: [], now: due)

@@ -1,5 +1,6 @@
-import MeshWire
 import Testing
+
+@testable import MeshWire
 
 @Suite("Frames")
 struct FrameTests {
@@ -18,16 +19,6 @@ struct FrameTests {
             frame: .acknowledgment(AcknowledgmentFrame(ranges: [9...10, 3...5, 0...0], delay: 64)),
             // Largest, delay, count, first; then gap and length of each further range.
             bytes: [0x11, 10, 0x40, 64, 2, 1, 2, 2, 1, 0]
-        ),
-        Row(
-            frame: .acknowledgment(
-                AcknowledgmentFrame(
-                    ranges: [7...7],
-                    delay: 0,
-                    congestion: .init(ect0: 1, ect1: 2, experienced: 3)
-                )
-            ),
-            bytes: [0x12, 7, 0, 0, 0, 1, 2, 3]
         ),
         Row(frame: .settings([Setting(1, 5000)]), bytes: [0x13, 1, 1, 0x53, 0x88]),
         Row(
@@ -186,11 +177,11 @@ struct FrameTests {
                     ? .init(total: Int(number() % 1_000_000), offset: 0) : nil
             )
             var buffer: [UInt8] = []
-            message.encode(length: length, into: &buffer)
+            message.write(length: length, to: &buffer)
             #expect(buffer.count == message.byteCount(length: length))
             let fast = FastHeader(channel: number(), key: number(), sequence: number())
             buffer = []
-            fast.encode(length: length, into: &buffer)
+            fast.write(length: length, to: &buffer)
             #expect(buffer.count == fast.byteCount(length: length))
         }
     }

@@ -66,9 +66,11 @@ package final class FaultySocket {
         return false
     }
 
+    /// Sends a batch while there are no rules.
+    func send(_ batch: DatagramBatch) { port.send(batch) }
+
     /// Sends the datagrams of `batch` that go to addresses, as the rules allow.
     func send(_ batch: DatagramBatch, now: Instant, owner: (SocketAddress) -> NodeID?) {
-        guard isImpaired else { return port.send(batch) }
         var passed: DatagramBatch = DatagramBatch()
         for entry in batch.entries {
             guard case .address(let address) = entry.destination else { continue }

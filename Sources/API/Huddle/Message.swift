@@ -31,19 +31,23 @@ public struct Message: Hashable, Sendable {
 
     init(at index: Int, of batch: MessageBatch, from sender: Sender) {
         origin = sender
-        from = batch.header.flow.source
-        channel = batch.header.flow.channel.name
-        mode = batch.header.flow.channel.lane == .reliable ? .reliable : .unreliable
+        (from, channel, mode) = (sender.id, sender.channel, sender.mode)
         key = batch.key
-        payload = batch.payloads[index]
+        payload = batch.payload(at: index)
     }
 }
 
-/// A participant, shared by its messages.
+/// A participant and one of its channels, shared by their messages.
 final class Sender: Hashable, Sendable {
     let participant: Participant
+    let id: ParticipantID
+    let channel: String
+    let mode: DeliveryMode
 
-    init(_ participant: Participant) { self.participant = participant }
+    init(_ participant: Participant, flow: Flow) {
+        (self.participant, id, channel) = (participant, flow.source, flow.channel.name)
+        mode = flow.channel.lane == .reliable ? .reliable : .unreliable
+    }
 
     static func == (left: Sender, right: Sender) -> Bool { left.participant == right.participant }
 

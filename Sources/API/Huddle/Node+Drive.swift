@@ -2,6 +2,7 @@ import MeshMessaging
 import MeshEngine
 import MeshNet
 import MeshWire
+import Synchronization
 
 // The run loop, in the numbers of `Engine.swift` and `SimulatedNode.swift`. `EventLoop` does (1) and
 // (2); handlers that it calls within the turn, and the actor's own jobs, do (3); the handler of the
@@ -91,7 +92,7 @@ extension Node {
             guard socket.admit(bytes, on: path, node: node, isDiscovery: isDiscovery, now: now)
             else { return }
         }
-        engine.handle(.datagram(bytes, from: path.remote, to: path.local), now: now)
+        engine.receive(bytes, from: path.remote, to: path.local, now: now)
     }
 
     private func deadlineCame() {
@@ -119,7 +120,7 @@ extension Node {
 
     func endTurn() {
         takeSends()
-        pollReaders()
+        if readers.isRaised.load(ordering: .relaxed) { pollReaders() }
         // Handing out events can make a command.
         for _ in 0..<4 where isDirty { drain() }
         if isDirty { loop.arm(timers[0], at: loop.turnInstant) }
@@ -130,20 +131,33 @@ extension Node {
         let now = loop.turnInstant
         let deadline = engine.poll(now: now, into: &outlets)
         if !outlets.batch.isEmpty {
-            socket.send(outlets.batch, now: now, owner: owner)
-            discovery?.send(outlets.batch, now: now)
+            send(&outlets.batch, now: now)
         }
-        outlets.batch.removeAll()
         deliverEvents()
         sends.refund(engine.messaging.takeAllowance())
         loop.arm(timers[0], at: deadline)
         if let delayed = socket.deadline { loop.arm(timers[1], at: delayed) }
     }
 
+    /// Sends and empties a batch.
+    private func send(_ batch: inout DatagramBatch, now: Instant) {
+        if socket.isImpaired {
+            socket.send(batch, now: now, owner: owner)
+        } else {
+            socket.send(batch)
+        }
+        if batch.hasDiscovery { discovery?.send(batch, now: now) }
+        batch.removeAll()
+    }
+
     private func deliverEvents() {
         guard !outlets.events.isEmpty else { return }
-        deliver(outlets.events)
-        outlets.events.removeAll(keepingCapacity: true)
+        if outlets.events.count == 1, case .messaging(.received(let batch)) = outlets.events[0] {
+            registry[batch.session].receive(batch, on: self)
+        } else {
+            deliver(outlets.events)
+        }
+        outlets.events.clear()
         loop.spoke()
     }
 

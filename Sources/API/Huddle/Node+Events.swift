@@ -79,7 +79,7 @@ extension Node {
 
     func dispatch(_ event: MessagingEvent) {
         switch event {
-        case .received(let batch): registry[batch.header.session].receive(batch, on: self)
+        case .received(let batch): registry[batch.session].receive(batch, on: self)
         case .accepted(let request), .failed(let request, _), .continued(let request),
             .finished(let request, _), .state(let request, _), .moveAnswered(let request, _):
             requests.answer(request, with: .messaging(event))

@@ -96,21 +96,25 @@ extension Node {
 
     /// Passes the queued sends to the engine.
     func takeSends() {
-        for submission in sends.take() {
-            let message: OutboundMessage = submission.message
+        sends.take(into: &takenSends)
+        while !takenSends.isEmpty {
             let sink: FailureSink? =
-                message.channel.lane == .fast
-                ? nil : submission.failures ?? registry[submission.session].failureSink
-            let command: MessagingCommand
-            if submission.advance > 0 {
-                command = .post(message, Unattended(allowance: submission.advance, observer: sink))
-            } else {
-                let request: RequestID = submission.task?.request ?? takeRequest()
-                requests[request] = .send(SendTracker(submission, failures: sink, queue: sends))
-                command = .send(request, message)
-            }
+                takenSends[0].message.channel.lane == .fast
+                ? nil : takenSends[0].failures ?? registry[takenSends[0].session].failureSink
             isDirty = true
-            engine.handle(.command(.messaging(command)), now: loop.turnInstant)
+            if takenSends[0].advance > 0 {
+                let unattended = Unattended(allowance: takenSends[0].advance, observer: sink)
+                engine.post(&takenSends[0].message, unattended, now: loop.turnInstant)
+                takenSends.dropFirst()
+                continue
+            }
+            let submission: Submission = takenSends.removeFirst()
+            let request: RequestID = submission.task?.request ?? takeRequest()
+            requests[request] = .send(SendTracker(submission, failures: sink, queue: sends))
+            engine.handle(
+                .command(.messaging(.send(request, submission.message))),
+                now: loop.turnInstant
+            )
         }
     }
 

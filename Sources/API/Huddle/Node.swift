@@ -59,6 +59,7 @@ public actor Node {
     nonisolated let lastRequest: Atomic<RequestID> = Atomic(0)
     var requests: RequestTable = RequestTable()
     nonisolated let sends: SendQueue
+    var takenSends: Ring<Submission> = Ring()
     var phase = RoomPhase.none
     /// The way into a room that is under way.
     var entering: (request: RequestID, kind: RoomEntry)?
@@ -81,6 +82,7 @@ public actor Node {
     nonisolated let memberships: MembershipCounter = MembershipCounter()
     var scope: MembershipScope = MembershipScope()
     let registry: SessionRegistry
+    let readers: ReadScheduler.Signal
     let eventLog: EventLog?
     let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
     package nonisolated let notices: NoticeRouter = NoticeRouter()
@@ -115,6 +117,7 @@ public actor Node {
         received = ReceiveBatch(isUsable: !parts.socket.sockets.isEmpty)
         sends = SendQueue(loop: parts.loop)
         registry = SessionRegistry(memberships, scheduler: ReadScheduler(loop: parts.loop))
+        readers = registry.scheduler.signal
         eventLog = parts.configuration.logHandler.map(EventLog.init)
     }
 

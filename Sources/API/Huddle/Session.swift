@@ -35,7 +35,7 @@ public final class Session: Identifiable, Sendable {
         try await node.joinSession(key)
     }
 
-    /// Stops being a participant; harmless if not joined. It ignores cancellation.
+    /// Stops being a participant, if it is one, and ignores cancellation.
     public func leave() async throws(HuddleError) {
         try await node.leaveSession(key)
     }
@@ -48,7 +48,7 @@ public final class Session: Identifiable, Sendable {
         try await node.offerAgain(key)
     }
 
-    /// Ends the session for all. It ignores cancellation.
+    /// Ends the session for all, and ignores cancellation.
     public func end() async throws(HuddleError) {
         try await node.endSession(key)
     }
@@ -124,6 +124,7 @@ public final class Session: Identifiable, Sendable {
     ///   - deadline: How long it is worth sending; it is not sent later.
     ///   - priority: Its rank among what waits for the same links; order holds within one rank only.
     /// - Throws: `MessengerError`, which names who did not get it.
+    @inlinable
     public func send(
         _ payload: [UInt8],
         on channel: String = "",
@@ -132,6 +133,9 @@ public final class Session: Identifiable, Sendable {
         deadline: Duration? = nil,
         priority: MessagePriority = .normal
     ) async throws(MessengerError) {
+        if case .accepted = confirm, sendAtOnce(payload, channel, recipients, deadline, priority) {
+            return
+        }
         try await send(
             contentsOf: [payload],
             on: channel,
@@ -140,6 +144,45 @@ public final class Session: Identifiable, Sendable {
             deadline: deadline,
             priority: priority
         )
+    }
+
+    /// Queues a message if the sender need not wait, which spares the caller every executor switch.
+    @usableFromInline
+    func sendAtOnce(
+        _ payload: [UInt8],
+        _ channel: String,
+        _ recipients: MessageRecipients,
+        _ deadline: Duration?,
+        _ priority: MessagePriority
+    ) -> Bool {
+        guard channel.utf8.count <= Channel.nameLimit else { return false }
+        return node.sends.postInAdvance((payload.count, 1), on: .reliable, in: key) {
+            message(
+                PayloadList(single: payload),
+                channel,
+                recipients,
+                .accepted,
+                deadline,
+                priority
+            )
+        }
+    }
+
+    @inline(__always)
+    private func message(
+        _ payloads: PayloadList,
+        _ channel: String,
+        _ recipients: MessageRecipients,
+        _ confirm: Confirmation,
+        _ deadline: Duration?,
+        _ priority: MessagePriority
+    ) -> OutboundMessage {
+        var message = OutboundMessage(session: id, channel: Channel(channel), payloads: payloads)
+        (message.recipients, message.expires, message.priority) = (
+            recipients.inner, deadline, priority.inner
+        )
+        if confirm != .accepted { message.flags = confirm == .delivered ? .awaited : .receipt }
+        return message
     }
 
     /// Sends messages on the reliable lane, as if one after the other.
@@ -164,14 +207,19 @@ public final class Session: Identifiable, Sendable {
         deadline: Duration? = nil,
         priority: MessagePriority = .normal
     ) async throws(MessengerError) {
-        var message = OutboundMessage(session: id, channel: Channel(channel), payloads: payloads)
-        message.recipients = recipients.inner
-        message.expires = deadline
-        message.priority = priority.inner
-        if confirm != .accepted { message.flags = confirm == .delivered ? .awaited : .receipt }
-        let oversized: Int? = payloads.firstIndex { $0.count > OutboundMessage.byteLimit }
-        if let oversized { message.payloads.removeSubrange(oversized...) }
-        if !message.payloads.isEmpty {
+        var list: PayloadList = PayloadList(payloads)
+        let limit: Int = OutboundMessage.byteLimit
+        let oversized: Int? = list.largest > limit ? payloads.firstIndex { $0.count > limit } : nil
+        if let oversized { list = PayloadList(Array(payloads[..<oversized])) }
+        if !list.isEmpty {
+            let message: OutboundMessage = message(
+                list,
+                channel,
+                recipients,
+                confirm,
+                deadline,
+                priority
+            )
             try await node.send(
                 message,
                 in: key.membership,
@@ -197,7 +245,7 @@ public final class Session: Identifiable, Sendable {
         var message = OutboundMessage(
             session: id,
             channel: Channel(channel, lane: .fast),
-            payloads: [payload]
+            payloads: PayloadList(single: payload)
         )
         message.recipients = recipients.inner
         message.key = key

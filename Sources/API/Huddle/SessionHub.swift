@@ -61,7 +61,10 @@ final class SessionHub {
     private var liveObservers: Observers? = Observers()
     private var queueIndices: [Channel: Int] = [:]
     /// Where each stream's messages go; emptied when a queue is replaced or a participant changes.
-    private var routes: [UInt64: (queue: SharedReadQueue, sender: Sender)] = [:]
+    private var routes: [UInt64: (queue: SharedReadQueue, sender: Sender)] = [:] {
+        didSet { lastRoute = nil }
+    }
+    private var lastRoute: (stream: UInt64, queue: SharedReadQueue, sender: Sender)?
     /// The number of queues at which the unused ones are removed next.
     private var queueLimit: Int = 1024
     private var previousLocal: ParticipantID?
@@ -118,7 +121,11 @@ final class SessionHub {
     }
 
     func receive(_ batch: MessageBatch, on node: isolated Node) {
-        if let (queue, sender) = routes[batch.stream] {
+        let stream: UInt64 = batch.stream
+        if lastRoute?.stream != stream {
+            lastRoute = routes[stream].map { (stream, $0.queue, $0.sender) }
+        }
+        if let (_, queue, sender) = lastRoute {
             return queue.update { $0.append(batch, annotation: sender) }
         }
         let channel: Channel = batch.header.flow.channel
@@ -132,7 +139,9 @@ final class SessionHub {
             }
         }
         if routes.count >= FlowControl.channelsPerSession { routes = [:] }
-        routes[batch.stream] = (queue(channel), Sender(node.participant(batch.sender)))
+        routes[batch.stream] = (
+            queue(channel), Sender(node.participant(batch.sender), flow: batch.header.flow)
+        )
         receive(batch, on: node)
     }
 

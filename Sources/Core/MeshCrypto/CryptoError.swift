@@ -26,6 +26,4 @@ package enum KeyError: Error, Hashable, Sendable {
     case exhausted
     /// The key is older than it may be, or was closed.
     case expired
-    /// The buffer holds no header at the given place.
-    case tooShort
 }

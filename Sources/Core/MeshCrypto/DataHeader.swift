@@ -32,10 +32,8 @@ package struct DataHeader: Hashable, Sendable {
         self.counter = counter
     }
 
-    /// Appends the header with counter zero; the key sets the counter when it seals.
-    package static func append(receiverIndex: UInt32, to buffer: inout [UInt8]) {
-        buffer.append(
-            littleEndian: UInt128(receiverIndex) << 32 | UInt128(MessageType.data.rawValue)
-        )
+    /// The encoded header as a little-endian number.
+    var word: UInt128 {
+        UInt128(counter) << 64 | UInt128(receiverIndex) << 32 | UInt128(MessageType.data.rawValue)
     }
 }

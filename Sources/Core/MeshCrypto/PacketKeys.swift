@@ -25,30 +25,23 @@ package struct SealingKey: ~Copyable, Sendable {
     }
 
     /// Whether nothing more can be sealed.
-    package func isSpent(now: Instant) -> Bool {
+    package mutating func isSpent(now: Instant) -> Bool {
         isClosed || counter >= limits.hardPackets || now >= stop
     }
 
-    /// Seals the datagram that starts at `offset` and ends with the buffer: header, then plaintext.
-    ///
-    /// The header's counter is set, the plaintext sealed in place and the tag appended (16 bytes).
-    /// Answers the counter. Throws, with the buffer unchanged, if the key is spent or no header
-    /// stands at `offset`.
+    /// Appends a DATA datagram to `buffer`, and returns its counter. If the key is spent, it appends nothing.
     package mutating func seal(
-        from offset: Int,
-        in buffer: inout [UInt8],
+        _ plaintext: RawSpan,
+        to receiverIndex: UInt32,
+        into buffer: inout [UInt8],
         now: Instant
     ) throws(KeyError) -> UInt64 {
-        guard offset >= 0, buffer.count - offset >= DataHeader.byteCount else { throw .tooShort }
         guard !isClosed, now < stop else { throw .expired }
         guard counter < limits.hardPackets else { throw .exhausted }
-        let number = counter
+        let header = DataHeader(receiverIndex: receiverIndex, counter: counter)
         counter += 1
-        for index in 0..<8 {
-            buffer[offset + 8 + index] = UInt8(truncatingIfNeeded: number >> UInt64(8 * index))
-        }
-        cipher.seal(from: offset, counter: number, in: &buffer)
-        return number
+        cipher.seal(plaintext, under: header, into: &buffer)
+        return header.counter
     }
 
     /// Seals nothing more: after a jump of the clock, an eviction.

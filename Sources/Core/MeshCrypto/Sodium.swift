@@ -489,44 +489,51 @@ struct PacketCipher: ~Copyable {
         }
     }
 
-    /// Seals what follows the 16-byte header at `offset`, in place, and appends the tag.
-    func seal(from offset: Int, counter: UInt64, in buffer: inout [UInt8]) {
-        let body = buffer.count - offset - DataHeader.byteCount
-        precondition(offset >= 0 && body >= 0, "a datagram starts with its header")
-        buffer.append(littleEndian: UInt128.zero)  // room for the tag
-        unsafe buffer.withUnsafeMutableBytes { raw in
-            guard let base = raw.baseAddress else { return }
-            let header = unsafe (base + offset).assumingMemoryBound(to: UInt8.self)
-            let text = unsafe header + DataHeader.byteCount
-            unsafe Self.withNonce(counter) { nonce in
-                unsafe state.bytes.withPointer { key, _ in
-                    switch suite {
-                    case .chacha20Poly1305:
-                        _ = unsafe crypto_aead_chacha20poly1305_ietf_encrypt_detached(
-                            text,
-                            text + body,
-                            nil,
-                            text,
-                            UInt64(body),
-                            header,
-                            UInt64(DataHeader.byteCount),
-                            nil,
-                            nonce,
-                            key
-                        )
-                    case .aes256GCM:
-                        _ = unsafe crypto_aead_aes256gcm_encrypt_detached_afternm(
-                            text,
-                            text + body,
-                            nil,
-                            text,
-                            UInt64(body),
-                            header,
-                            UInt64(DataHeader.byteCount),
-                            nil,
-                            nonce,
-                            Self.aesState(key)
-                        )
+    /// Appends a datagram: the header, the sealed plaintext and the tag.
+    func seal(_ plaintext: RawSpan, under fields: DataHeader, into buffer: inout [UInt8]) {
+        let body: Int = plaintext.byteCount
+        let size: Int = body + DataHeader.datagramMinimum
+        buffer.append(addingCapacity: size) { output in
+            unsafe output.withUnsafeMutableBufferPointer { room, count in
+                guard let header = room.baseAddress else { return }
+                unsafe UnsafeMutableRawPointer(header).storeBytes(
+                    of: fields.word.littleEndian,
+                    as: UInt128.self
+                )
+                let text = unsafe header + DataHeader.byteCount
+                count = size
+                unsafe plaintext.withPointer { source, _ in
+                    unsafe Self.withNonce(fields.counter) { nonce in
+                        unsafe state.bytes.withPointer { key, _ in
+                            switch suite {
+                            case .chacha20Poly1305:
+                                _ = unsafe crypto_aead_chacha20poly1305_ietf_encrypt_detached(
+                                    text,
+                                    text + body,
+                                    nil,
+                                    source,
+                                    UInt64(body),
+                                    header,
+                                    UInt64(DataHeader.byteCount),
+                                    nil,
+                                    nonce,
+                                    key
+                                )
+                            case .aes256GCM:
+                                _ = unsafe crypto_aead_aes256gcm_encrypt_detached_afternm(
+                                    text,
+                                    text + body,
+                                    nil,
+                                    source,
+                                    UInt64(body),
+                                    header,
+                                    UInt64(DataHeader.byteCount),
+                                    nil,
+                                    nonce,
+                                    Self.aesState(key)
+                                )
+                            }
+                        }
                     }
                 }
             }

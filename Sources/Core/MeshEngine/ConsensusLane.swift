@@ -37,7 +37,7 @@ struct ConsensusLane: Sendable {
                 return enqueue(message, transfer, endpoint: &endpoint, now: now)
             }
         }
-        endpoint.sendControl(machine: Engine.consensusMachine, message.bytes, to: peer)
+        endpoint.sendControl(machine: .consensus, message.bytes, to: peer)
     }
 
     mutating func finish(_ token: SendToken, _ outcome: SendOutcome, now: Instant) {

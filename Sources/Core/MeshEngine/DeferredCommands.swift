@@ -43,7 +43,8 @@ struct DeferredCommands {
     }
 
     mutating func takeReady(behind messaging: Messaging, now: Instant) -> Command? {
-        entries.firstIndex {
+        guard !entries.isEmpty else { return nil }
+        return entries.firstIndex {
             $0.deadline <= now || messaging.isFlushed(through: $0.serial, in: $0.session)
         }
         .map { entries.remove(at: $0).command }

@@ -6,7 +6,6 @@ import MeshWire
 /// A query, on CONTROL machine 4, lists the first word of each connected identity. The reply is a
 /// ``DirectoryMessage``, so a complete mesh exchanges no addresses.
 struct Directory {
-    static let queryMachine: UInt8 = 4
     private static let interval: Duration = .seconds(1)
     /// Lets connections that come up together share one query.
     private static let delay: Duration = .milliseconds(50)
@@ -38,7 +37,7 @@ struct Directory {
         }
         for start in stride(from: 0, to: entries.count, by: DirectoryMessage.entryLimit) {
             let message: DirectoryMessage = DirectoryMessage(entries: Array(entries[start...]))
-            endpoint.sendControl(machine: DirectoryMessage.machine, message.encoded, to: peer)
+            endpoint.sendControl(machine: .directory, message.encoded, to: peer)
         }
     }
 
@@ -59,7 +58,7 @@ struct Directory {
         writer.writeCount(links.count)
         for link in links { writer.write(link.process.nodeID.words.0) }
         let peer: NodeID = newest.take() ?? live[turn].process.nodeID
-        endpoint.sendControl(machine: Self.queryMachine, writer.bytes, to: peer)
+        endpoint.sendControl(machine: .directoryQuery, writer.bytes, to: peer)
         return peer
     }
 }

@@ -23,8 +23,6 @@ package struct DirectoryMessage: Hashable, Sendable {
     /// At most ``entryLimit`` entries, so that the message fits a CONTROL frame.
     package var entries: [Entry]
 
-    /// The number of this machine in CONTROL frames.
-    package static let machine: UInt8 = 3
     /// Entries of 50 bytes that fit the 1,100 bytes of a control message.
     package static let entryLimit = 20
 

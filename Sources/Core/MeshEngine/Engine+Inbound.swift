@@ -4,12 +4,12 @@ import MeshCrypto
 import MeshPlayback
 import MeshSession
 import MeshTransport
-import MeshWire
+package import MeshWire
 
 /// From the socket to the application.
 extension Engine {
     /// Takes a datagram; what is neither of a handshake nor sealed is discovery's.
-    mutating func receive(
+    package mutating func receive(
         _ datagram: RawSpan,
         from source: SocketAddress,
         to local: SocketAddress?,
@@ -57,9 +57,19 @@ extension Engine {
         }
     }
 
+    /// Passes on the sessions' messages that come before any other event of the endpoint.
+    mutating func receiveMessages(now: Instant) {
+        while endpoint.isMessageNext(above: ContentLane.channel) {
+            var next: PeerMessage = endpoint.takeMessage()
+            messaging.receive(&next.message, from: next.peer, endpoint: &endpoint, now: now)
+        }
+    }
+
     /// Takes what the endpoint has to tell.
     mutating func receiveEndpointEvents(now: Instant) {
-        while let event = endpoint.nextEvent() {
+        while endpoint.hasEvents {
+            receiveMessages(now: now)
+            guard let event = endpoint.nextEvent() else { return }
             needsMaintenance = needsMaintenance || !event.isTraffic
             switch event {
             case .connected(let connection):
@@ -99,7 +109,7 @@ extension Engine {
             guard message.bytes.first ?? 0 < RosterExchange.updateType else {
                 return receiveRoster(message.bytes, from: peer, now: now)
             }
-            receive(message.bytes, machine: Self.consensusMachine, from: peer, now: now)
+            receive(message.bytes, machine: .consensus, from: peer, now: now)
         case .outcome(let token, let outcome) where token.channel == ConsensusLane.channel:
             guard let index = links.firstIndex(where: { $0.process.nodeID == peer }) else { return }
             links[index].lane.finish(token, outcome, now: now)
@@ -117,25 +127,22 @@ extension Engine {
                 events.append(.peer(peer, .quiet))
             }
             if case .heard = event { events.append(.peer(peer, .heard)) }
-            messaging.receive(event, from: peer, endpoint: &endpoint, now: now)
+            messaging.receive(event, from: peer, now: now)
         }
     }
 
-    /// The number of consensus in CONTROL frames (`20-transport.md` §2).
-    static let consensusMachine: UInt8 = 1
-
     private mutating func receive(
         _ bytes: [UInt8],
-        machine: UInt8,
+        machine: ControlProtocol,
         from peer: NodeID,
         now: Instant
     ) {
         guard let link = link(peer) else { return }
         switch machine {
-        case Self.consensusMachine:
+        case .consensus:
             tellHeard()
             consensus?.receive(bytes.raw, from: link.process, now: now)
-        case DirectoryMessage.machine:
+        case .directory:
             // A malformed directory is a hint less; nothing depends on it.
             guard let message = try? DirectoryMessage(reading: bytes.raw) else { return }
             guard let source = endpoint.address(of: peer) else { return }
@@ -143,9 +150,9 @@ extension Engine {
                 $0.nodeID != process.nodeID && self.link($0.nodeID) == nil
             }
             contacts.note(unknown, from: peer, at: source, now: now)
-        case Directory.queryMachine:
+        case .directoryQuery:
             try? Directory.reply(to: bytes.raw, from: peer, endpoint: &endpoint, now: now)
-        case RosterExchange.digestMachine:
+        case .rosterDigest:
             guard let roster else { return }
             rosterExchange.receive(
                 digest: bytes,
@@ -154,10 +161,8 @@ extension Engine {
                 endpoint: &endpoint,
                 now: now
             )
-        case ClockMessage.machine:
+        case .clock:
             receiveClock(bytes, from: link.process, now: now)
-        default:
-            break  // a machine of a later version
         }
     }
 
@@ -255,7 +260,7 @@ extension Engine {
     /// Emits room changes after the messages that precede them, and before those they admit.
     mutating func publish(_ changes: [RoomEvent], of room: RoomState?, now: Instant) {
         messaging.update(room, changes: changes, process: process, now: now)
-        messaging.drainEvents { events.append(.messaging($0)) }
+        takeMessagingEvents()
         events += changes.map(Event.room)
         messaging.apply(changes, endpoint: &endpoint)
         attachments.update(room, changes: changes, process: process, now: now)

@@ -31,7 +31,7 @@ extension Engine {
             case .peer(let leader) = playback.clock.reference
         {
             endpoint.sendControl(
-                machine: ClockMessage.machine,
+                machine: .clock,
                 question.encoded,
                 to: leader.nodeID
             )
@@ -43,7 +43,7 @@ extension Engine {
     mutating func receiveClock(_ bytes: [UInt8], from peer: ProcessID, now: Instant) {
         guard let message = try? ClockMessage(reading: bytes.raw) else { return }
         if let answer = playback.clock.receive(message, from: peer, now: now) {
-            endpoint.sendControl(machine: ClockMessage.machine, answer.encoded, to: peer.nodeID)
+            endpoint.sendControl(machine: .clock, answer.encoded, to: peer.nodeID)
         }
         tellClock()
     }

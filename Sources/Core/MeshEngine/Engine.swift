@@ -124,11 +124,21 @@ package struct Engine: ~Copyable {
         }
     }
 
+    /// Step 3 for a send that nobody waits for, without a copy of the message.
+    package mutating func post(
+        _ message: inout OutboundMessage,
+        _ unattended: consuming Unattended,
+        now: Instant
+    ) {
+        messaging.post(&message, unattended, endpoint: &endpoint, now: now)
+    }
+
     /// Ends step 3: what the inputs so far tell the application, before anything is built or sent.
     ///
     /// What answers on the driver's own thread so gets its answers into the packets of this turn.
     package mutating func hear(now: Instant, into events: inout [Event]) {
-        _ = settle(now: now)
+        receiveMessages(now: now)
+        if endpoint.hasEvents { _ = settle(now: now) } else { takeMessagingEvents() }
         self.events.drain(into: &events)
     }
 
@@ -182,7 +192,7 @@ package struct Engine: ~Copyable {
         dialContacts(now: now)
         if let peer = directory.advance(links: links, endpoint: &endpoint, now: now) {
             let digest: Digest = roster?.digest ?? .zero
-            endpoint.sendControl(machine: RosterExchange.digestMachine, digest.bytes, to: peer)
+            endpoint.sendControl(machine: .rosterDigest, digest.bytes, to: peer)
         }
         if prober.advance(links: links, endpoint: &endpoint, now: now) {
             messaging.roundTrip = links.reduce(.zero) {
@@ -233,17 +243,23 @@ package struct Engine: ~Copyable {
         if messaging.isWaitingForState, let applied = consensus?.applied {
             messaging.advance(to: applied, hasChanges: false, now: now)
         }
-        for (request, command, session) in messaging.poll(endpoint: &endpoint, now: now) {
-            perform(.submit(request, command, session: session, level: .majority), now: now)
+        if let submissions = messaging.poll(endpoint: &endpoint, now: now) {
+            for (request, command, session) in submissions {
+                perform(.submit(request, command, session: session, level: .majority), now: now)
+            }
             hasCommands = true
         }
         while let command = deferred.takeReady(behind: messaging, now: now) {
             perform(command, now: now)
             hasCommands = true
         }
-        messaging.drainEvents { events.append(.messaging($0)) }
+        takeMessagingEvents()
         attachments.poll(endpoint: &endpoint, now: now, into: &events)
         return hasCommands
+    }
+
+    mutating func takeMessagingEvents() {
+        while messaging.hasEvents { events.append(.messaging(messaging.takeEvent())) }
     }
 
     private mutating func takeConsensusOutput(now: Instant) {

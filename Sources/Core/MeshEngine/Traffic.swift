@@ -1,4 +1,5 @@
 import MeshTransport
+import MeshWire
 
 // Traffic concerns messaging, attachments or consensus alone, so the engine skips maintenance for it.
 
@@ -16,7 +17,7 @@ extension EndpointEvent {
     var isTraffic: Bool {
         switch self {
         case .connection(_, .received(let message)): message.channel != ConsensusLane.channel
-        case .connection(_, .control(let machine, _)): machine == Engine.consensusMachine
+        case .connection(_, .control(let machine, _)): machine == .consensus
         case .connection(_, .windowOpened): true
         default: false
         }

@@ -17,7 +17,7 @@ final class Context {
     var stateDeadline: Instant?
     /// When idle transport channels must be closed; `nil` while no connection is short of them.
     var reclaimDeadline: Instant?
-    var events: [MessagingEvent] = []
+    var events: Ring<MessagingEvent> = Ring()
     var submissions: [Messaging.Submission] = []
     /// The allowance of the posted sends that were accepted since the driver last asked.
     var allowance: Int = 0
@@ -36,13 +36,15 @@ final class Roster {
     }
 
     private(set) var room: RoomState?
+    /// Grows with every update.
+    private(set) var version: Int = 0
     /// The participants of each session, and the local one; a send need not copy the room for them.
     private var sessions:
         InPlaceArray<(id: SessionID, participants: [Participant], local: Participant?)> = []
-    private var departures: Queue<Departure> = Queue()
+    private var departures: Ring<Departure> = Ring()
     private static let departureLimit: Int = 1024
 
-    var deadline: Instant? { departures.first?.expiry }
+    var deadline: Instant? { departures.isEmpty ? nil : departures[0].expiry }
 
     func participants(of session: SessionID) -> [Participant] {
         index(of: session).map { sessions[$0].participants } ?? []
@@ -50,6 +52,10 @@ final class Roster {
 
     func local(in session: SessionID) -> Participant? {
         index(of: session).flatMap { sessions[$0].local }
+    }
+
+    func localID(in session: SessionID) -> ParticipantID? {
+        index(of: session).flatMap { sessions[$0].local?.id }
     }
 
     func contains(_ id: ParticipantID, in session: SessionID) -> Bool {
@@ -83,14 +89,14 @@ final class Roster {
             default: break
             }
         }
-        room = new
+        (room, version) = (new, version + 1)
         sessions = InPlaceArray(
             (new?.sessions ?? []).map { ($0.id, $0.participants, $0.participant(of: process)) }
         )
     }
 
     func expire(now: Instant) {
-        while let deadline, deadline <= now { departures.popFirst() }
+        while let deadline, deadline <= now { departures.dropFirst() }
     }
 
     private func record(
@@ -107,7 +113,7 @@ final class Roster {
                 expiry: now + Limits.grace
             )
         )
-        if departures.count > Self.departureLimit { departures.popFirst() }
+        if departures.count > Self.departureLimit { departures.dropFirst() }
     }
 
     private func index(of session: SessionID) -> Int? {
@@ -115,7 +121,6 @@ final class Roster {
     }
 
     private func departure(of id: ParticipantID, from session: SessionID) -> Departure? {
-        (0..<departures.count).reversed().lazy.compactMap { self.departures[$0] }
-            .first { $0.participant.id == id && $0.session == session }
+        departures.elements.last { $0.participant.id == id && $0.session == session }
     }
 }

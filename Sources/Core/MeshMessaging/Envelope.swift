@@ -38,11 +38,13 @@ package struct Envelope: Hashable, Sendable {
         topic = bits & Self.topicFlag == 0 ? 0 : try reader.read()
     }
 
-    package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: Self.maximumBytes)
-        writer.write(flags.rawValue | (topic == 0 ? 0 : Self.topicFlag))
-        writer.writeVariable(sequence)
-        if topic != 0 { writer.write(topic) }
-        return writer.bytes
+    package var encoded: ShortBytes {
+        var bytes: ShortBytes = ShortBytes()
+        bytes.append(flags.rawValue | (topic == 0 ? 0 : Self.topicFlag))
+        bytes.append(variable: sequence)
+        for index in 0..<(topic == 0 ? 0 : 8) {
+            bytes.append(UInt8(truncatingIfNeeded: topic >> (8 * index)))
+        }
+        return bytes
     }
 }

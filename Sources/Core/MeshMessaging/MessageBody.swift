@@ -6,7 +6,7 @@ import MeshWire
 /// stands behind its length.
 package struct MessageBody: Hashable, Sendable {
     package var bytes: [UInt8]
-    package var count: Int = 1
+    package var count: Int
 
     /// The most messages in a row.
     package static let rowLimit = 1024
@@ -15,31 +15,32 @@ package struct MessageBody: Hashable, Sendable {
     package static func gather(_ messages: [[UInt8]], upTo limit: Int) -> [MessageBody] {
         var bodies: [MessageBody] = []
         var start = 0
+        let span: Span<[UInt8]> = messages.span
+        var row: ByteCursor = ByteCursor()
         while start < messages.count {
             var (end, size) = (start, 0)
             while end < messages.count, end - start < rowLimit {
-                let count = messages[end].count
+                let count = span[end].count
                 let next = count + VariableInteger.byteCount(UInt64(count))
                 guard end == start || size + next <= limit else { break }
                 size += next
                 end += 1
             }
-            bodies.append(
-                end - start == 1
-                    ? MessageBody(bytes: messages[start])
-                    : MessageBody(row: messages[start..<end], byteCount: size)
-            )
+            if end - start == 1 {
+                bodies.append(MessageBody(bytes: messages[start]))
+            } else {
+                row.reset(capacity: size)
+                for index in start..<end {
+                    let message: [UInt8] = span[index]
+                    row.append(variable: UInt64(message.count))
+                    row.append(contentsOf: message.raw)
+                }
+                bodies.append(MessageBody(bytes: row.withBytes { $0.copied }, count: end - start))
+            }
             start = end
         }
         return bodies
     }
 
-    package init(bytes: [UInt8]) { self.bytes = bytes }
-
-    private init(row: ArraySlice<[UInt8]>, byteCount: Int) {
-        var writer = ByteWriter(capacity: byteCount)
-        for message in row { writer.writeBlob(message) }
-        bytes = writer.bytes
-        count = row.count
-    }
+    package init(bytes: [UInt8], count: Int = 1) { (self.bytes, self.count) = (bytes, count) }
 }

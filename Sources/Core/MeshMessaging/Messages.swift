@@ -13,11 +13,11 @@ package enum Recipients: Hashable, Sendable {
 /// One or more messages that share their options and their outcome.
 package struct OutboundMessage: Sendable {
     /// The largest payload on the reliable lane.
-    package static let byteLimit: Int = Limits.messageBytes - Envelope.maximumBytes
+    package static var byteLimit: Int { Limits.messageBytes - Envelope.maximumBytes }
 
     package var session: SessionID
     package var channel: Channel
-    package var payloads: [[UInt8]]
+    package var payloads: PayloadList
     package var recipients: Recipients = .all
     package var priority: Priority = .normal
     package var topic: UInt64 = 0
@@ -30,7 +30,7 @@ package struct OutboundMessage: Sendable {
     /// Whether the final value of `key` is retransmitted until it arrives.
     package var latest: Bool = false
 
-    package init(session: SessionID, channel: Channel, payloads: [[UInt8]]) {
+    package init(session: SessionID, channel: Channel, payloads: PayloadList) {
         self.session = session
         self.channel = channel
         self.payloads = payloads
@@ -54,26 +54,40 @@ package struct Unattended: Sendable {
     }
 }
 
-/// One or more admitted messages, with the identity of their sender.
-package final class MessageBatch: Sendable {
+/// What all messages of an admitted stream have in common.
+package final class MessageOrigin: Sendable {
+    /// Identifies the stream.
+    package let stream: UInt64
     package let header: StreamHeader
     package let sender: Participant
+
+    init(stream: UInt64, header: StreamHeader, sender: Participant) {
+        (self.stream, self.header, self.sender) = (stream, header, sender)
+    }
+}
+
+/// One or more admitted messages, with the identity of their sender.
+package final class MessageBatch: Sendable {
+    package let origin: MessageOrigin
     package let envelope: Envelope
     package let key: UInt64
-    package let payloads: Payloads
-    /// Identifies the stream, and with it the header and the sender.
-    package let stream: UInt64
     package let cost: Int
+    package let payloads: Payloads
 
-    init(_ entry: IncomingStream.Entry, on stream: IncomingStream, from sender: Participant) {
-        header = stream.header
-        self.sender = sender
-        envelope = entry.envelope
-        key = entry.key
+    @inline(__always)
+    init(_ entry: consuming IncomingStream.Entry, from origin: MessageOrigin) {
+        (self.origin, envelope, key, cost) = (origin, entry.envelope, entry.key, entry.cost)
         payloads = entry.payloads
-        self.stream = stream.id
-        cost = entry.cost
     }
+
+    package var header: StreamHeader { origin.header }
+    package var sender: Participant { origin.sender }
+    package var stream: UInt64 { origin.stream }
+    package var count: Int { payloads.count }
+    package var session: SessionID { origin.header.session }
+
+    /// Returns one of the messages, without a copy of ``payloads``.
+    package func payload(at index: Int) -> [UInt8] { payloads[index] }
 }
 
 /// The outcome of a send for each recipient.

@@ -70,11 +70,10 @@ package final class Messaging {
         participation(session)?.latest.value(name, of: participant)
     }
 
-    package func drainEvents(_ body: (MessagingEvent) -> Void) {
-        guard !context.events.isEmpty else { return }
-        for event in context.events { body(event) }
-        context.events.removeAll(keepingCapacity: true)
-    }
+    package var hasEvents: Bool { !context.events.isEmpty }
+
+    /// Takes the oldest event, of which there must be one.
+    package func takeEvent() -> MessagingEvent { context.events.removeFirst() }
 
     /// The longest round-trip timeout to a peer, which the engine keeps current.
     package var roundTrip: Duration {
@@ -92,7 +91,7 @@ package final class Messaging {
     }
 
     /// Runs timers, sends what is ready, and returns the commands to submit.
-    package func poll(endpoint: inout Endpoint, now: Instant) -> [Submission] {
+    package func poll(endpoint: inout Endpoint, now: Instant) -> [Submission]? {
         context.now = now
         if let due = context.roster.deadline, due <= now {
             context.roster.expire(now: now)
@@ -101,11 +100,11 @@ package final class Messaging {
         if let due = context.stateDeadline, due <= now { deliverBacklog() }
         outbox.advance(endpoint: &endpoint)
         if hasProtocolWork { advanceProtocols() }
-        if inbox.acknowledge() {
+        if inbox.deadline ?? .distantFuture <= now, inbox.acknowledge() {
             context.unflushed.removeAll { $0.flush(endpoint: &endpoint, now: now) }
         }
         outbox.transmit(endpoint: &endpoint)
-        return exchange(&context.submissions, with: [])
+        return context.submissions.isEmpty ? nil : exchange(&context.submissions, with: [])
     }
 
     // MARK: From the application
@@ -147,6 +146,17 @@ package final class Messaging {
         hasProtocolWork = true
     }
 
+    /// Does the same as the command `post`, without a copy of the message.
+    package func post(
+        _ message: inout OutboundMessage,
+        _ unattended: consuming Unattended,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        context.now = now
+        send(message, for: .unattended(unattended), endpoint: &endpoint)
+    }
+
     /// Returns the allowance of the posted sends that were accepted since the last call.
     package func takeAllowance() -> Int { exchange(&context.allowance, with: 0) }
 
@@ -155,13 +165,20 @@ package final class Messaging {
         for stream in outbox.streams {
             for delivery in stream.deliveries { delivery.send.abandon() }
         }
-        drainEvents { if case .undelivered = $0 { report($0) } }
+        for event in context.events.removeAll() {
+            if case .undelivered = event { report(event) }
+        }
     }
 
-    private func send(_ message: OutboundMessage, for owner: Send.Owner, endpoint: inout Endpoint) {
-        let send: Send? = outbox.send(message, for: owner) { endpoint.datagramBytes(to: $0) }
-        if let send, case .all = message.recipients, let own = participation(message.session) {
-            own.transfer.noteConsumed(send.sequences, of: message.flow(from: own.port.local))
+    @inline(__always)
+    private func send(
+        _ message: borrowing OutboundMessage,
+        for owner: Send.Owner,
+        endpoint: inout Endpoint
+    ) {
+        let sent = outbox.send(message, for: owner) { endpoint.datagramBytes(to: $0) }
+        if let sent, case .all = message.recipients, let own = participation(message.session) {
+            own.transfer.noteSent(sent.sequences, on: sent.route)
             if message.channel.lane == .reliable { own.reunion.noteBroadcast() }
         }
     }
@@ -280,26 +297,32 @@ package final class Messaging {
         for stream in peer.incoming.values { inbox.close(stream) }
     }
 
+    /// Takes a message of the transport, and leaves it without its bytes.
     package func receive(
-        _ event: ConnectionEvent,
+        _ message: inout ReceivedMessage,
         from node: NodeID,
         endpoint: inout Endpoint,
         now: Instant
     ) {
         guard let peer = outbox.peer(node) else { return }
         context.now = now
-        switch event {
-        case .received(let message):
-            do {
-                if message.name.isEmpty {
-                    try receiveAcknowledgments(message.bytes, from: peer, endpoint: &endpoint)
-                } else if let stream = try inbox.receive(message, from: peer) {
-                    let mayOvertake: Bool = hasBacklog || isWaitingForState
-                    if mayOvertake { deliverBacklog() } else { deliver(from: stream) }
-                }
-            } catch {
-                context.statistics.malformed += 1
+        do {
+            if message.name.isEmpty {
+                try receiveAcknowledgments(message.bytes, from: peer, endpoint: &endpoint)
+            } else if let stream = try inbox.receive(&message, from: peer) {
+                let mayOvertake: Bool = hasBacklog || isWaitingForState
+                if mayOvertake { deliverBacklog() } else { deliver(from: stream) }
             }
+        } catch {
+            context.statistics.malformed += 1
+        }
+    }
+
+    /// Takes any other event of a connection.
+    package func receive(_ event: ConnectionEvent, from node: NodeID, now: Instant) {
+        guard let peer = outbox.peer(node) else { return }
+        context.now = now
+        switch event {
         case .channelClosed(let number):
             if let stream = peer.incoming.removeValue(forKey: number) { inbox.close(stream) }
         case .windowOpened(let number):
@@ -345,7 +368,7 @@ package final class Messaging {
             if !isForApplication {
                 own?.receive(batch)
                 hasProtocolWork = true
-            } else if (own?.transfer.covered ?? stream.covered).covers(batch) {
+            } else if own.map({ $0.transfer.covers(batch) }) ?? stream.covered.covers(batch) {
                 context.statistics.covered += UInt64(batch.payloads.count)
             } else {
                 context.events.append(.received(batch))

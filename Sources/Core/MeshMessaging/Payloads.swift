@@ -4,35 +4,54 @@ package import MeshWire
 ///
 /// The copy is thus allocated and freed on the reader's thread, and not at all if nobody reads.
 package struct Payloads: RandomAccessCollection, Sendable {
-    private let bytes: [UInt8]
-    private let start: Int
-    /// Where each message of a row stands; empty for a single message.
-    private let ranges: [Range<Int>]
+    /// A larger message is not moved to the start of its array, but copied by its reader.
+    private static let moveLimit: Int = 256 << 10
+
+    private var bytes: [UInt8]
+    private var start: Int
+    /// Where each message of a row stands; `nil` for a single message.
+    private var ranges: [Range<Int32>]?
+    package private(set) var endIndex: Int = 1
 
     /// Validates the body that follows the first `start` bytes.
-    package init(_ bytes: [UInt8], after start: Int, isRow: Bool) throws(WireError) {
-        var ranges: [Range<Int>] = []
+    @inline(__always)
+    package init(_ bytes: consuming [UInt8], after start: Int, isRow: Bool) throws(WireError) {
+        guard start <= bytes.count else { throw .truncated(at: bytes.count) }
+        (self.bytes, self.start) = (consume bytes, start)
+        if isRow {
+            try indexRow()
+        } else if self.bytes.count <= Self.moveLimit {
+            self.bytes.removeFirst(exchange(&self.start, with: 0))
+        }
+    }
+
+    package var startIndex: Int { 0 }
+    package var count: Int { endIndex }
+
+    @inline(__always)
+    package subscript(index: Int) -> [UInt8] {
+        precondition(index >= 0 && index < endIndex, "no such message")
+        guard let range = ranges?[index] else {
+            return start == 0 ? bytes : bytes.raw.extracting(droppingFirst: start).copied
+        }
+        return bytes.raw.extracting(Int(range.lowerBound)..<Int(range.upperBound)).copied
+    }
+
+    private mutating func indexRow() throws(WireError) {
+        var found: [Range<Int32>] = []
         var reader: ByteReader = ByteReader(bytes.raw)
-        _ = try reader.readSpan(start)
-        while isRow, ranges.isEmpty || reader.remaining > 0 {
-            guard ranges.count < MessageBody.rowLimit else { throw .trailing(at: reader.offset) }
+        reader.advance(start)
+        repeat {
+            guard found.count < MessageBody.rowLimit else { throw .trailing(at: reader.offset) }
             let count: Int = try reader.readCount(limit: reader.remaining)
-            if ranges.isEmpty {
-                ranges.reserveCapacity(
+            if found.isEmpty {
+                found.reserveCapacity(
                     Swift.min(reader.remaining / (count + 1) + 1, MessageBody.rowLimit)
                 )
             }
             _ = try reader.readSpan(count)
-            ranges.append(reader.offset - count..<reader.offset)
-        }
-        (self.bytes, self.start, self.ranges) = (bytes, start, ranges)
-    }
-
-    package var startIndex: Int { 0 }
-    package var endIndex: Int { Swift.max(ranges.count, 1) }
-
-    package subscript(index: Int) -> [UInt8] {
-        bytes.raw.extracting(ranges.isEmpty && index == 0 ? start..<bytes.count : ranges[index])
-            .copied
+            found.append(Int32(reader.offset - count)..<Int32(reader.offset))
+        } while reader.remaining > 0
+        (ranges, endIndex) = (found, found.count)
     }
 }

@@ -8,11 +8,12 @@ final class Peer {
     var isSilent: Bool = false
     /// When a stream last got a transport channel.
     var lastOpening: Instant = .zero
-    var incoming: [ChannelNumber: IncomingStream] = [:]
+    var incoming: [ChannelNumber: IncomingStream] = [:] { didSet { recent = nil } }
     var outgoing: [ChannelNumber: OutgoingStream] = [:]
 
     /// Acknowledgments have their own transport channel, which has no name and needs no credit.
     private let controlChannel: ChannelNumber
+    private var recent: (number: ChannelNumber, stream: IncomingStream)?
     private var acknowledgments: ByteWriter = ByteWriter()
 
     init?(_ process: ProcessID, endpoint: inout Endpoint) {
@@ -20,6 +21,12 @@ final class Peer {
         else { return nil }
         self.process = process
         controlChannel = channel
+    }
+
+    /// Returns an incoming stream, without hashing while one is busy.
+    func stream(on number: ChannelNumber) -> IncomingStream? {
+        if recent?.number != number { recent = incoming[number].map { (number, $0) } }
+        return recent?.stream
     }
 
     func enqueue(_ acknowledgment: Acknowledgment, in context: Context) {

@@ -14,9 +14,6 @@ package enum ClockMessage: Hashable, Sendable {
     /// The session's instants at which a ping came and its answer left, by the leader's clock.
     case pong(sequence: UInt32, received: SessionInstant, sent: SessionInstant)
 
-    /// The number of this machine in CONTROL frames.
-    package static let machine: UInt8 = 2
-
     package init(reading bytes: RawSpan) throws(WireError) {
         var reader = ByteReader(bytes)
         let kind: UInt8 = try reader.read()

@@ -1,11 +1,12 @@
 extension AcknowledgmentFrame {
     /// Appends the frame: largest, delay, count, first length, then gaps and lengths.
-    package func encode(into buffer: inout [UInt8]) {
+    package func encode(into buffer: inout ByteCursor) { write(to: &buffer) }
+
+    @inline(__always)
+    func write(to buffer: inout some ByteSink & ~Copyable) {
         precondition(!ranges.isEmpty, "an acknowledgment names a packet")
         precondition(ranges.count <= Frame.acknowledgmentRanges + 1, "too many ranges")
-        buffer.append(
-            congestion == nil ? Frame.Kind.acknowledgment : Frame.Kind.acknowledgmentECN
-        )
+        buffer.append(Frame.Kind.acknowledgment)
         buffer.append(variable: ranges[0].upperBound)
         buffer.append(variable: delay)
         buffer.append(variable: UInt64(ranges.count - 1))
@@ -15,32 +16,32 @@ extension AcknowledgmentFrame {
             buffer.append(variable: ranges[index - 1].lowerBound - ranges[index].upperBound - 2)
             buffer.append(variable: ranges[index].upperBound - ranges[index].lowerBound)
         }
-        if let congestion {
-            buffer.append(variable: congestion.ect0)
-            buffer.append(variable: congestion.ect1)
-            buffer.append(variable: congestion.experienced)
-        }
     }
 }
 
 extension AcknowledgmentFrame {
-    init(_ reader: inout ByteReader, hasCongestion: Bool) throws(WireError) {
+    init(_ reader: inout ByteReader) throws(WireError) {
         self.init(ranges: [0...0], delay: 0)
-        try read(&reader, hasCongestion: hasCongestion)
+        try read(&reader)
+    }
+
+    /// Replaces all ranges by one, and keeps their memory.
+    package mutating func reset(to range: ClosedRange<UInt64>) {
+        if ranges.count > 1 { ranges.removeLast(ranges.count - 1) }
+        ranges[0] = range
     }
 
     /// Reads the fields behind the type byte; ranges below zero are `invalid` (RFC 9000 §19.3.1).
     ///
     /// The frame keeps the memory of its former ranges.
-    package mutating func read(_ reader: inout ByteReader, hasCongestion: Bool) throws(WireError) {
+    package mutating func read(_ reader: inout ByteReader) throws(WireError) {
         let start = reader.offset
         let largest = try reader.readVariable()
         delay = try reader.readVariable()
         let count = try reader.readCount(limit: Frame.acknowledgmentRanges)
         let first = try reader.readVariable()
         guard first <= largest else { throw .invalid(at: start) }
-        ranges.removeAll(keepingCapacity: true)
-        ranges.append(largest - first...largest)
+        reset(to: largest - first...largest)
         var lowest = largest - first
         for _ in 0..<count {
             let place = reader.offset
@@ -52,14 +53,5 @@ extension AcknowledgmentFrame {
             lowest = upper - length
             ranges.append(lowest...upper)
         }
-        guard hasCongestion else {
-            congestion = nil
-            return
-        }
-        congestion = Congestion(
-            ect0: try reader.readVariable(),
-            ect1: try reader.readVariable(),
-            experienced: try reader.readVariable()
-        )
     }
 }

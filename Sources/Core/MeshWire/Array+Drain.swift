@@ -9,4 +9,11 @@ extension Array {
         other.append(contentsOf: self)
         removeAll(keepingCapacity: true)
     }
+
+    /// Removes all elements and keeps the memory, with a shortcut for the usual single one.
+    @inlinable
+    @inline(__always)
+    package mutating func clear() {
+        if count == 1 { removeLast() } else if !isEmpty { removeAll(keepingCapacity: true) }
+    }
 }

@@ -20,6 +20,7 @@ package struct ByteReader: ~Escapable {
 
     /// Reads a little-endian integer, the order of every fixed-width field.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     package mutating func read<T: FixedWidthInteger & BitwiseCopyable>(
         _: T.Type = T.self
@@ -42,9 +43,24 @@ package struct ByteReader: ~Escapable {
 
     /// Reads a varint (RFC 9000 §16); the shortest form only.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     package mutating func readVariable() throws(WireError) -> UInt64 {
+        guard let first: UInt8 = bytes.integer(at: offset), first < 64 else {
+            return try readLongVariable()
+        }
+        advance(1)
+        return UInt64(first)
+    }
+
+    @usableFromInline
+    @_lifetime(self: copy self)
+    mutating func readLongVariable() throws(WireError) -> UInt64 {
         let start = offset
+        if let pair: UInt16 = bytes.integer(at: start), 0x4040..<0x8000 ~= pair.byteSwapped {
+            advance(2)
+            return UInt64(pair.byteSwapped & 0x3fff)
+        }
         guard let first: UInt8 = bytes.integer(at: start) else { throw .truncated(at: start) }
         let (word, least): (UInt64?, UInt64) =
             switch first >> 6 {
@@ -64,6 +80,7 @@ package struct ByteReader: ~Escapable {
 
     /// Reads a varint that counts bytes or elements and must not be above `limit`.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     package mutating func readCount(limit: Int) throws(WireError) -> Int {
         let start = offset
@@ -74,6 +91,7 @@ package struct ByteReader: ~Escapable {
 
     /// Borrows the next `count` bytes.
     @inlinable
+    @inline(__always)
     @_lifetime(copy self)
     package mutating func readSpan(_ count: Int) throws(WireError) -> RawSpan {
         try require(count)

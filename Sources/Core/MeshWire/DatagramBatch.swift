@@ -1,4 +1,5 @@
 /// Where a datagram goes.
+@usableFromInline
 package enum Destination: Hashable, Sendable {
     /// To one address, from the local address that faces it.
     case address(SocketAddress)
@@ -11,6 +12,7 @@ package enum Destination: Hashable, Sendable {
 /// Datagrams to send, back to back in one piece of memory that is used again and again.
 ///
 /// Runs of equal size to one destination stand next to each other, which is what `UDP_SEGMENT` wants.
+@usableFromInline
 package struct DatagramBatch: Sendable {
     /// One datagram of the batch.
     package struct Entry: Hashable, Sendable {
@@ -27,11 +29,27 @@ package struct DatagramBatch: Sendable {
     /// The datagrams, in the order they should leave.
     package private(set) var entries: [Entry] = []
     /// The bytes of all datagrams.
-    package private(set) var storage: [UInt8] = []
+    @usableFromInline package internal(set) var storage: [UInt8] = []
 
     package init() {}
 
     package var isEmpty: Bool { entries.isEmpty }
+
+    /// Whether any datagram is for the discovery sockets.
+    package var hasDiscovery: Bool {
+        entries.contains { if case .address = $0.destination { false } else { true } }
+    }
+
+    /// Whether any datagram goes to an address of this family.
+    package func hasDatagrams(forIPv4 isIPv4: Bool) -> Bool {
+        entries.contains {
+            if case .address(let address) = $0.destination {
+                address.isIPv4 == isIPv4
+            } else {
+                false
+            }
+        }
+    }
 
     /// The bytes of one datagram, copied.
     package func bytes(of entry: Entry) -> [UInt8] {
@@ -64,6 +82,8 @@ package struct DatagramBatch: Sendable {
     }
 
     /// Appends a datagram that `fill` writes behind `storage`'s end; nothing if it writes nothing.
+    @inlinable
+    @inline(__always)
     package mutating func append(
         to destination: Destination,
         from source: SocketAddress? = nil,
@@ -71,16 +91,24 @@ package struct DatagramBatch: Sendable {
     ) {
         let offset = storage.count
         fill(&storage)
-        let count = storage.count - offset
-        guard count > 0 else { return }
+        if storage.count > offset { list(from: offset, to: destination, source: source) }
+    }
+
+    @usableFromInline
+    mutating func list(from offset: Int, to destination: Destination, source: SocketAddress?) {
         entries.append(
-            Entry(destination: destination, offset: offset, byteCount: count, source: source)
+            Entry(
+                destination: destination,
+                offset: offset,
+                byteCount: storage.count - offset,
+                source: source
+            )
         )
     }
 
     /// Forgets the datagrams and keeps the memory.
     package mutating func removeAll() {
-        entries.removeAll(keepingCapacity: true)
+        entries.clear()
         storage.removeAll(keepingCapacity: true)
     }
 }

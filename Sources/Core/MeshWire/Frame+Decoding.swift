@@ -34,9 +34,8 @@ extension Frame {
             self = .addresses(sequence: sequence, addresses)
         case Kind.ping:
             self = .ping
-        case Kind.acknowledgment, Kind.acknowledgmentECN:
-            let hasCongestion = kind == Kind.acknowledgmentECN
-            self = .acknowledgment(try AcknowledgmentFrame(&reader, hasCongestion: hasCongestion))
+        case Kind.acknowledgment:
+            self = .acknowledgment(try AcknowledgmentFrame(&reader))
         case Kind.settings:
             var settings: [Setting] = []
             for _ in 0..<(try reader.readCount(limit: Self.settings)) {

@@ -1,5 +1,6 @@
 extension Array<UInt8> {
     /// Appends a varint in its shortest form (RFC 9000 §16); `value` must be below 2^62.
+    @usableFromInline
     package mutating func append(variable value: UInt64) {
         switch VariableInteger.byteCount(value) {
         case 1: append(UInt8(value))
@@ -47,7 +48,7 @@ extension Frame {
         case .ping:
             buffer.append(Kind.ping)
         case .acknowledgment(let frame):
-            frame.encode(into: &buffer)
+            frame.write(to: &buffer)
         case .settings(let settings):
             precondition(settings.count <= Self.settings, "too many settings")
             buffer.append(Kind.settings)
@@ -57,10 +58,10 @@ extension Frame {
                 buffer.append(variable: setting.value)
             }
         case .message(let header, let bytes):
-            header.encode(length: bytes.count, into: &buffer)
+            header.write(length: bytes.count, to: &buffer)
             buffer.append(contentsOf: bytes)
         case .fast(let header, let bytes):
-            header.encode(length: bytes.count, into: &buffer)
+            header.write(length: bytes.count, to: &buffer)
             buffer.append(contentsOf: bytes)
         case .cancel, .resume, .channelOpen, .channelClose, .window, .windowAll:
             encodeChannelFrame(into: &buffer)

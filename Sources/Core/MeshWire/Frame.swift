@@ -90,7 +90,7 @@ package enum Frame: Hashable, Sendable {
     case window(channel: ChannelNumber, limit: UInt64)
     /// 1B: the same for the whole connection.
     case windowAll(limit: UInt64)
-    /// 20: a datagram of a machine: 1 consensus, 2 clock.
+    /// 20: a datagram of a ``ControlProtocol``, or of one that a later version has added.
     case control(machine: UInt8, [UInt8])
     /// 21: a whole datagram between two other processes, one hop.
     case relay(target: UInt64, origin: UInt64, [UInt8])
@@ -121,7 +121,6 @@ extension Frame {
         package static let addresses: UInt8 = 0x06
         package static let ping: UInt8 = 0x10
         package static let acknowledgment: UInt8 = 0x11
-        package static let acknowledgmentECN: UInt8 = 0x12
         package static let settings: UInt8 = 0x13
         package static let message: UInt8 = 0x14
         package static let fast: UInt8 = 0x15
@@ -195,30 +194,14 @@ package struct ResumePoint: Hashable, Sendable {
 
 /// The fields of an ACK: ranges of packet numbers, the highest first (RFC 9000 §19.3).
 package struct AcknowledgmentFrame: Hashable, Sendable {
-    /// The counts of the ECN form (RFC 9000 §19.3.2).
-    package struct Congestion: Hashable, Sendable {
-        package var ect0: UInt64
-        package var ect1: UInt64
-        package var experienced: UInt64
-
-        package init(ect0: UInt64, ect1: UInt64, experienced: UInt64) {
-            self.ect0 = ect0
-            self.ect1 = ect1
-            self.experienced = experienced
-        }
-    }
-
     /// The ranges, highest first, apart by at least one number; 1 to 64.
     package var ranges: [ClosedRange<UInt64>]
     /// How long the highest packet waited for this frame, in microseconds.
     package var delay: UInt64
-    /// The ECN counts, where they are read.
-    package var congestion: Congestion?
 
-    package init(ranges: [ClosedRange<UInt64>], delay: UInt64, congestion: Congestion? = nil) {
+    package init(ranges: [ClosedRange<UInt64>], delay: UInt64) {
         self.ranges = ranges
         self.delay = delay
-        self.congestion = congestion
     }
 }
 

@@ -19,6 +19,10 @@ public struct Instant: Hashable, Comparable, Sendable, BitwiseCopyable {
     /// Later than every deadline.
     public static let distantFuture = Instant(nanoseconds: .max)
 
+    /// Earlier than every deadline.
+    @inlinable
+    package static var distantPast: Instant { Instant(nanoseconds: .min) }
+
     /// The instant `duration` later, saturated at the ends of the clock.
     @inlinable
     public static func + (instant: Instant, duration: Duration) -> Instant {

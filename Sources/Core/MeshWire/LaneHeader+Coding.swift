@@ -10,7 +10,12 @@ extension MessageHeader {
     }
 
     /// Appends type, flags and fields up to the length; the bytes follow.
-    package func encode(length: Int, into buffer: inout [UInt8]) {
+    package func encode(length: Int, into buffer: inout ByteCursor) {
+        write(length: length, to: &buffer)
+    }
+
+    @inline(__always)
+    func write(length: Int, to buffer: inout some ByteSink & ~Copyable) {
         buffer.append(Frame.Kind.message)
         buffer.append(
             (fragment == nil ? 0 : Flag.fragment)
@@ -70,7 +75,12 @@ extension FastHeader {
     }
 
     /// Appends type, flags and fields up to the length; the bytes follow.
-    package func encode(length: Int, into buffer: inout [UInt8]) {
+    package func encode(length: Int, into buffer: inout ByteCursor) {
+        write(length: length, to: &buffer)
+    }
+
+    @inline(__always)
+    func write(length: Int, to buffer: inout some ByteSink & ~Copyable) {
         buffer.append(Frame.Kind.fast)
         buffer.append(
             (fragment == nil ? 0 : Flag.fragment)

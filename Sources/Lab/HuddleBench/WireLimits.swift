@@ -50,11 +50,11 @@ enum WireLimits {
             batch.removeAll()
             for _ in 0..<max(1, 65_000 / datagramBytes) {
                 batch.append(to: .address(target)) { buffer in
-                    let start = buffer.count
-                    DataHeader.append(receiverIndex: keys.remoteIndex, to: &buffer)
-                    buffer.append(contentsOf: payload)
-                    if suite != nil {
-                        _ = try? keys.sealing.seal(from: start, in: &buffer, now: .zero)
+                    if suite == nil {
+                        buffer.append(littleEndian: UInt128.zero)
+                        buffer.append(contentsOf: payload)
+                    } else {
+                        _ = try? keys.sealing.seal(payload.raw, to: 0, into: &buffer, now: .zero)
                     }
                 }
             }

@@ -537,12 +537,16 @@ typedef union {
 } control_storage;
 
 int linux_receive(int fd, uint8_t *storage, int slot_bytes, int slots, linux_received *received) {
-    struct mmsghdr messages[LINUX_RECEIVE_SLOTS];
-    struct iovec pieces[LINUX_RECEIVE_SLOTS];
-    address_storage from[LINUX_RECEIVE_SLOTS];
-    control_storage control[LINUX_RECEIVE_SLOTS];
+    // The kernel changes only the headers that it fills, so the others serve the thread's next call.
+    static __thread struct mmsghdr messages[LINUX_RECEIVE_SLOTS];
+    static __thread struct iovec pieces[LINUX_RECEIVE_SLOTS];
+    static __thread address_storage from[LINUX_RECEIVE_SLOTS];
+    static __thread control_storage control[LINUX_RECEIVE_SLOTS];
+    static __thread int prepared, used;
     if (slots > LINUX_RECEIVE_SLOTS) slots = LINUX_RECEIVE_SLOTS;
-    for (int index = 0; index < slots; index++) {
+    bool is_same = prepared == slots && pieces[0].iov_base == storage && pieces[0].iov_len == (size_t)slot_bytes;
+    int stale = is_same && used < slots ? used + 1 : slots;
+    for (int index = 0; index < stale; index++) {
         pieces[index].iov_base = storage + (size_t)index * (size_t)slot_bytes;
         pieces[index].iov_len = (size_t)slot_bytes;
         messages[index].msg_hdr = (struct msghdr){
@@ -556,6 +560,8 @@ int linux_receive(int fd, uint8_t *storage, int slot_bytes, int slots, linux_rec
         messages[index].msg_len = 0;
     }
     int count = RETRY(recvmmsg(fd, messages, (unsigned)slots, MSG_DONTWAIT, NULL));
+    prepared = slots;
+    used = count > 0 ? count : 0;
     for (int index = 0; index < count; index++) {
         struct msghdr *header = &messages[index].msg_hdr;
         linux_received one = {

@@ -6,9 +6,13 @@ import Synchronization
 ///
 /// The thread holds the core and not the loop, so that dropping the loop can end the thread.
 final class LoopCore: LoopBackend {
-    private struct Watch {
-        var descriptor: Int32
-        var handler: @Sendable (Readiness) -> Void
+    private final class Watch: Sendable {
+        let (token, descriptor): (UInt64, Int32)
+        let handler: @Sendable (Readiness) -> Void
+
+        init(token: UInt64, descriptor: Int32, handler: @escaping @Sendable (Readiness) -> Void) {
+            (self.token, self.descriptor, self.handler) = (token, descriptor, handler)
+        }
     }
     private struct Timer {
         var token: UInt64
@@ -19,8 +23,12 @@ final class LoopCore: LoopBackend {
         var jobs: [LoopJob] = []
         /// Whether somebody waits for the end of a turn.
         var isTurnWanted = false
-        var watches: [UInt64: Watch] = [:]
-        var timers: [Timer] = []
+        var watches: [UInt64: Watch] = [:] { didSet { lastWatch = nil } }
+        /// The watch that was ready last, which is found without hashing.
+        var lastWatch: Watch?
+        var timers: InPlaceArray<Timer> = []
+        /// No timer is due before this.
+        var nextTimer: Instant = .distantFuture
         var lastToken: UInt64 = 1
         var runner: JobRunner?
         var isWaiting = false
@@ -100,13 +108,16 @@ final class LoopCore: LoopBackend {
             } catch {
                 preconditionFailure("the event loop failed to wait for events: \(error)")
             }
-            state.withLock { $0.isWaiting = false }
+            let nextTimer: Instant = state.withLock { state in
+                state.isWaiting = false
+                return min(state.nextTimer, state.armed)
+            }
             // 2. Read the clock once.
             let now = SystemClock.now()
             turnClock.store(now.nanoseconds, ordering: .relaxed)
             // 3. Descriptors, timers, jobs.
             for event in events[..<count] { handle(event) }
-            fireTimers(now)
+            if nextTimer <= now { fireTimers(now) }
             runJobs(&jobs)
             // 4. The turn's end.
             turnHandlers.call()
@@ -133,7 +144,7 @@ final class LoopCore: LoopBackend {
             guard state.jobs.isEmpty, !state.isTurnWanted else { return (0, nil) }
             guard !state.isEnding else { return (nil, nil) }
             state.isWaiting = true
-            let next = state.timers.lazy.map(\.deadline).min() ?? .distantFuture
+            let next = state.nextTimer
             // To wake too early now and then costs less than to set the alarm in each turn.
             guard next < state.armed || state.armed == .zero else { return (-1, nil) }
             state.armed = next
@@ -156,8 +167,13 @@ final class LoopCore: LoopBackend {
             return
         }
         // A handler earlier in this turn may have removed this one.
-        guard let watch = state.withLock({ $0.watches[event.token] }) else { return }
-        watch.handler(
+        let watch: Watch? = state.withLock { state in
+            if state.lastWatch?.token != event.token {
+                state.lastWatch = state.watches[event.token]
+            }
+            return state.lastWatch
+        }
+        watch?.handler(
             Readiness(
                 isReadable: event.readable,
                 isWritable: event.writable,
@@ -170,7 +186,7 @@ final class LoopCore: LoopBackend {
         let due = state.withLock { state -> [Timer] in
             // The alarm, if it rang, is armed anew before the next wait.
             if state.armed <= now { state.armed = .zero }
-            guard state.timers.contains(where: { $0.deadline <= now }) else { return [] }
+            defer { state.nextTimer = state.timers.lazy.map(\.deadline).min() ?? .distantFuture }
             let due = state.timers.filter { $0.deadline <= now }
             for index in state.timers.indices where state.timers[index].deadline <= now {
                 state.timers[index].deadline = .distantFuture
@@ -223,7 +239,7 @@ final class LoopCore: LoopBackend {
     ) throws(SystemError) -> LoopRegistration {
         let token = state.withLock { state in
             let token = state.nextToken()
-            state.watches[token] = Watch(descriptor: descriptor, handler: handler)
+            state.watches[token] = Watch(token: token, descriptor: descriptor, handler: handler)
             return token
         }
         do {
@@ -271,6 +287,7 @@ final class LoopCore: LoopBackend {
                 return
             }
             state.timers[index].deadline = deadline ?? .distantFuture
+            state.nextTimer = min(state.nextTimer, state.timers[index].deadline)
         }
     }
 

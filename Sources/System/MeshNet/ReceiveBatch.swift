@@ -71,7 +71,7 @@ package struct ReceiveBatch: Sendable {
 
     /// Forgets the datagrams and keeps the memory.
     package mutating func removeAll() {
-        datagrams.removeAll(keepingCapacity: true)
+        datagrams.clear()
         truncated = 0
         filledSlots = 0
     }

@@ -30,7 +30,7 @@ struct SegmentedSender {
         entries: ArraySlice<DatagramBatch.Entry>,
         by send: Send
     ) {
-        messages.removeAll(keepingCapacity: true)
+        messages.clear()
         gather(entries)
         flush(batch.storage, by: send)
     }

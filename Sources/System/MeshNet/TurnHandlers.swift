@@ -13,8 +13,11 @@ package final class TurnHandlers: Sendable {
 
     /// Calls all that were there when this began, but for those that an earlier one removed.
     package func call() {
+        var isFirst: Bool = true
         for (token, handler) in state.withLock({ $0.handlers }) {
-            let isThere = state.withLock { $0.handlers.contains { $0.token == token } }
+            let isThere: Bool =
+                exchange(&isFirst, with: false)
+                || state.withLock { $0.handlers.contains { $0.token == token } }
             if isThere { handler() }
         }
     }

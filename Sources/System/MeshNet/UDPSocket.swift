@@ -95,6 +95,7 @@ package final class UDPSocket {
 
     /// Sends the datagrams of `batch` that go to addresses of this family, the others not.
     package func send(_ batch: DatagramBatch) {
+        guard batch.hasDatagrams(forIPv4: !family.isIPv6) else { return }
         sender.send(batch, entries: batch.entries[...]) { [number = socket.number, family] in
             sendMessages(number, isIPv6: family.isIPv6, storage: $0, messages: $1)
         }

@@ -101,7 +101,11 @@ package final class MessengerChannel: Sendable {
         _ topic: UInt64,
         _ recipients: MessageRecipients
     ) -> OutboundMessage {
-        var message = OutboundMessage(session: session.id, channel: channel, payloads: [payload])
+        var message = OutboundMessage(
+            session: session.id,
+            channel: channel,
+            payloads: PayloadList(single: payload)
+        )
         message.topic = topic
         message.recipients = recipients.inner
         message.flags = .awaited

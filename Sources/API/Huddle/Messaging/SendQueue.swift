@@ -51,15 +51,15 @@ struct Submission: Sendable {
             message.expires == other.expires, message.key == 0, other.key == 0,
             message.payloads.count < 2048, !message.mayBeRejected, !other.mayBeRejected
         else { return false }
-        for payload in other.payloads { message.payloads.append(payload) }
+        message.payloads.append(contentsOf: other.payloads)
         return true
     }
 }
 
 /// Carries sends from any thread to the node's thread, in order, merging consecutive similar ones.
 final class SendQueue: Sendable {
-    private struct State {
-        var submissions: [Submission] = []
+    private struct State: ~Copyable {
+        var submissions: Ring<Submission> = Ring()
         /// The sessions with a local participant.
         var open: [SessionKey] = []
         var advance: Int = 0
@@ -103,23 +103,40 @@ final class SendQueue: Sendable {
 
     /// Queues a send that nobody waits for; returns `false` if the sender must wait instead.
     func postInAdvance(_ message: OutboundMessage, in membership: MembershipID) -> Bool {
+        let size: (Int, Int) = (message.payloads.byteCount, message.payloads.count)
+        let session = SessionKey(id: message.session, membership: membership)
+        return !message.mayBeRejected
+            && postInAdvance(size, on: message.channel.lane, in: session) { message }
+    }
+
+    /// The same for a message that is made only where it is stored, so that it is never copied.
+    @inline(__always)
+    func postInAdvance(
+        _ size: (bytes: Int, messages: Int),
+        on lane: Lane,
+        in session: SessionKey,
+        _ message: () -> OutboundMessage
+    ) -> Bool {
         // The fast lane drops what it cannot send at once: its allowance is 1,024 messages in 256 batches.
         let (perByte, perMessage, perBatch): (Int, Int, Int) =
-            message.channel.lane == .fast ? (12, 2048, 6144) : (1, 1024, 0)
-        let cost: Int = message.payloads.reduce(0) { $0 + perByte * $1.count + perMessage }
-        guard !message.mayBeRejected else { return false }
+            lane == .fast ? (12, 2048, 6144) : (1, 1024, 0)
+        let cost: Int = perByte * size.bytes + perMessage * size.messages
         return enqueue { state in
-            guard state.open.contains(SessionKey(id: message.session, membership: membership)),
+            guard state.open.contains(session),
                 state.advance + cost <= Self.allowance
             else {
                 return false
             }
             let last: Int = state.submissions.count - 1
-            if last >= 0, state.submissions[last].merge(message, hasCompletion: false) {
+            if last >= 0, state.submissions[last].merge(message(), hasCompletion: false) {
                 state.submissions[last].advance += cost
             } else if state.advance + cost + perBatch <= Self.allowance {
                 state.submissions.append(
-                    Submission(message: message, membership: membership, advance: cost + perBatch)
+                    Submission(
+                        message: message(),
+                        membership: session.membership,
+                        advance: cost + perBatch
+                    )
                 )
                 state.advance += perBatch
             } else {
@@ -130,21 +147,23 @@ final class SendQueue: Sendable {
         }
     }
 
-    func take() -> [Submission] {
-        state.withLock { state in
-            defer { state.submissions = [] }
-            return state.submissions
-        }
+    /// Moves the queued sends to an empty ring, whose memory takes the next ones.
+    func take(into taken: inout Ring<Submission>) {
+        assert(taken.isEmpty)
+        var spare: Ring<Submission>? = exchange(&taken, with: Ring())
+        taken = state.withLock { exchange(&$0.submissions, with: spare.take() ?? Ring()) }
     }
 
-    func refund(_ cost: Int) { state.withLock { $0.advance -= cost } }
+    func refund(_ cost: Int) {
+        if cost != 0 { state.withLock { $0.advance -= cost } }
+    }
 
     /// Queues a send for a caller that cannot wait.
     ///
     /// Each channel has its own limit, so that a slow reader of one does not affect the others.
     func post(_ message: OutboundMessage, in membership: MembershipID) throws(PostError) {
         var submission: Submission = Submission(message: message, membership: membership)
-        submission.reservation = message.payloads.reduce(0) { $0 + $1.count + 256 }
+        submission.reservation = message.payloads.byteCount + 256 * message.payloads.count
         let channel = PostedChannel(session: submission.session, channel: message.channel)
         var error: PostError?
         _ = enqueue { state in
@@ -199,6 +218,6 @@ final class SendQueue: Sendable {
 extension OutboundMessage {
     /// The fast lane's size limit depends on the path, so only the transport can check it.
     fileprivate var mayBeRejected: Bool {
-        channel.lane == .fast && payloads[0].count > Limits.datagramFloorBytes
+        channel.lane == .fast && payloads.largest > Limits.datagramFloorBytes
     }
 }

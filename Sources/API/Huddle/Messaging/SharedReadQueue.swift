@@ -9,7 +9,7 @@ import Synchronization
 final class SharedReadQueue: @unchecked Sendable {
     private let lock: Mutex<Void> = Mutex(())
     private let queue: ReadQueue
-    private var waiters: [(reader: ReadQueue.Reader, continuation: Wakeup)] = []
+    private var waiters: Ring<(reader: ReadQueue.Reader, continuation: Wakeup)> = Ring()
     private var isScheduled: Bool = false
     private weak var scheduler: ReadScheduler?
 
@@ -47,8 +47,13 @@ final class SharedReadQueue: @unchecked Sendable {
     }
 
     private func takeWaiter() -> (reader: Wakeup, isLast: Bool)? {
-        waiters.firstIndex { queue.isFinished || $0.reader.hasMessages }
-            .map { (waiters.remove(at: $0).continuation, waiters.isEmpty) }
+        waiters.indices.first { waiters[$0].reader.hasMessages || queue.isFinished }
+            .map {
+                (
+                    ($0 == 0 ? waiters.removeFirst() : waiters.remove(at: $0)).continuation,
+                    waiters.isEmpty
+                )
+            }
     }
 
     func poll(now: Instant) -> (report: ReadReport?, deadline: Instant?) {
@@ -65,7 +70,7 @@ final class SharedReadQueue: @unchecked Sendable {
     private final class Subscription: ElementSource, @unchecked Sendable {
         private let shared: SharedReadQueue
         private let reader: ReadQueue.Reader
-        /// The batch that the reader took from last.
+        /// The batch that the reader took from last, if it has more messages.
         private var current: (batch: MessageBatch, sender: Sender)?
 
         init(_ shared: SharedReadQueue, _ reader: ReadQueue.Reader) {
@@ -78,23 +83,19 @@ final class SharedReadQueue: @unchecked Sendable {
         func pop() -> Message? {
             // A cancelled reader must leave its messages to the reader that replaces it.
             guard !Task.isCancelled else { return nil }
-            var index: Int?
-            var source: (batch: MessageBatch, sender: Sender)? = shared.lock.withLock { _ in
-                index = reader.takeFromSameBatch()
-                return index == nil ? nil : current
-            }
-            if source == nil {
-                source = shared.read { queue in
-                    queue.consume(reader)
-                    let slice: ReadQueue.Slice? = queue.take(for: reader, limit: 1)
-                    (current, index) = (
-                        slice.map { ($0.batch, $0.sender) }, slice?.indices.lowerBound
-                    )
-                    return current
+            var next: (batch: MessageBatch, sender: Sender)?
+            var index: Int = 0
+            shared.read { queue in
+                if let position = reader.takeFromSameBatch() {
+                    return (next, index) = (current, position)
                 }
+                queue.consume(reader)
+                guard let slice = queue.take(for: reader, limit: 1) else { return current = nil }
+                (next, index) = ((slice.batch, slice.sender), slice.indices.lowerBound)
+                current = slice.batch.count > 1 ? next : nil
             }
-            guard let source, let index else { return nil }
-            return Message(at: index, of: source.batch, from: source.sender)
+            guard let next else { return nil }
+            return Message(at: index, of: next.batch, from: next.sender)
         }
 
         func popRest() -> [Message] {
@@ -126,8 +127,7 @@ final class SharedReadQueue: @unchecked Sendable {
 
         func interrupt() {
             let woken: [Wakeup] = shared.update { _ in
-                defer { shared.waiters = [] }
-                return shared.waiters.map(\.continuation)
+                shared.waiters.removeAll().map(\.continuation)
             }
             for continuation in woken { continuation.resume(returning: true) }
         }
@@ -153,6 +153,12 @@ final class ReadScheduler: Sendable {
         var deadline: Instant?
     }
 
+    /// Lets the node test for work without a lock, and without retaining the scheduler.
+    final class Signal: Sendable {
+        let isRaised: Atomic<Bool> = Atomic(false)
+    }
+
+    let signal: Signal = Signal()
     private let state: Mutex<State> = Mutex(State())
     private let loop: EventLoop
 
@@ -161,22 +167,24 @@ final class ReadScheduler: Sendable {
     var deadline: Instant? { state.withLock { $0.deadline } }
 
     func schedule(_ queue: SharedReadQueue) {
-        state.withLock { $0.ready.append(queue) }
+        state.withLock { state in
+            state.ready.append(queue)
+            signal.isRaised.store(true, ordering: .relaxed)
+        }
         loop.wake()
     }
 
     /// Polls the queues that are due, or `all` that may have something to report; `nil` if there are none.
     func poll(now: Instant, all: Bool = false) -> [ReadReport]? {
-        let due: [SharedReadQueue] = state.withLock { state in
+        let due: [SharedReadQueue]? = state.withLock { state in
             if let deadline = state.deadline, all || deadline <= now {
                 state.timed.drain(into: &state.ready)
                 state.deadline = nil
             }
-            defer { state.ready = [] }
-            return state.ready
+            signal.isRaised.store(false, ordering: .relaxed)
+            return state.ready.isEmpty ? nil : exchange(&state.ready, with: [])
         }
-        guard !due.isEmpty else { return nil }
-        return due.compactMap { queue in
+        return due?.compactMap { queue in
             let (report, deadline) = queue.poll(now: now)
             state.withLock { state in
                 if deadline != nil, !state.timed.contains(where: { $0 === queue }) {

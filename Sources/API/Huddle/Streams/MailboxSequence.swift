@@ -46,15 +46,19 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
 
         /// Returns the next element, or `nil` at the end or when the task is cancelled.
         @inlinable
-        public mutating func next() async -> Element? { await next(isolation: #isolation) }
+        @inline(__always)
+        public mutating func next() async -> Element? {
+            // This spares a caller that need not wait two executor switches.
+            if let element = iteration.source.pop() { return element }
+            return await iteration.wait(isolation: #isolation)
+        }
 
         /// Returns the next element or `nil`, without leaving the caller's isolation.
         @inlinable
+        @inline(__always)
         public mutating func next(isolation: isolated (any Actor)?) async -> Element? {
-            repeat {
-                if let element = iteration.source.pop() { return element }
-            } while await iteration.wait(isolation: isolation)
-            return nil
+            if let element = iteration.source.pop() { return element }
+            return await iteration.wait(isolation: isolation)
         }
 
         /// Returns at least one element, or `nil` at the end or when the task is cancelled.
@@ -71,17 +75,32 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
 @usableFromInline
 final class Iteration<Element: Sendable> {
     @usableFromInline let source: any ElementSource<Element>
+    @usableFromInline let interrupt: @Sendable () -> Void
 
-    init(_ source: any ElementSource<Element>) { self.source = source }
+    init(_ source: any ElementSource<Element>) {
+        (self.source, interrupt) = (source, { source.interrupt() })
+    }
 
     deinit { source.endIteration() }
 
-    @usableFromInline
-    func wait(isolation: isolated (any Actor)?) async -> Bool {
-        await withTaskCancellationHandler {
-            await Wakeup.wait(isolation: isolation) { source.suspend($0) }
-        } onCancel: { [source] in
-            source.interrupt()
+    /// Waits for an element, after `pop` has found none.
+    @inlinable
+    @inline(__always)
+    func wait(isolation: isolated (any Actor)?) async -> Element? {
+        while await withTaskCancellationHandler(
+            operation: {
+                unsafe await withUnsafeContinuation(isolation: isolation) { unsafe suspend($0) }
+            },
+            onCancel: interrupt,
+            isolation: isolation
+        ) {
+            if let element = source.pop() { return element }
         }
+        return nil
+    }
+
+    @usableFromInline
+    func suspend(_ continuation: UnsafeContinuation<Bool, Never>) {
+        source.suspend(unsafe Wakeup(continuation))
     }
 }

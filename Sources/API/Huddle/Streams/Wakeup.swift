@@ -6,11 +6,8 @@
 @safe struct Wakeup: Sendable {
     private let continuation: UnsafeContinuation<Bool, Never>
 
-    @inline(__always)
-    static func wait(isolation: isolated (any Actor)?, _ register: (Wakeup) -> Void) async -> Bool {
-        unsafe await withUnsafeContinuation(isolation: isolation) {
-            register(unsafe Wakeup(continuation: $0))
-        }
+    init(_ continuation: UnsafeContinuation<Bool, Never>) {
+        unsafe self.continuation = continuation
     }
 
     func resume(returning shouldRetry: Bool) { unsafe continuation.resume(returning: shouldRetry) }

@@ -4,9 +4,8 @@ import MeshWire
 
 /// Keeps the rosters of connected members equal.
 ///
-/// Updates share reliable channel 0 with consensus. A digest on CONTROL machine 5 finds what they missed.
+/// Updates share reliable channel 0 with consensus. A digest in a CONTROL frame finds what they missed.
 struct RosterExchange {
-    static let digestMachine: UInt8 = 5
     /// The first byte of an update, which no consensus message has.
     static let updateType: UInt8 = 0xf0
     /// The only byte of a request that the receiver leave the room for good.

@@ -25,7 +25,7 @@ final class Inbox {
 
     /// Whether readers have consumed everything that was passed to them.
     func isDrained(_ session: SessionID) -> Bool {
-        streams.allSatisfy { $0.header.session != session || $0.buffered == $0.queue.byteCount }
+        streams.allSatisfy { $0.header.session != session || $0.buffered == $0.queuedCost }
     }
 
     /// Leaves a departing recipient's cut with its streams, whose queues may still hold such messages.
@@ -34,20 +34,23 @@ final class Inbox {
     }
 
     /// Queues a message and returns its stream, or `nil` if the message is refused.
-    func receive(_ message: ReceivedMessage, from peer: Peer) throws(WireError) -> IncomingStream? {
+    func receive(
+        _ message: inout ReceivedMessage,
+        from peer: Peer
+    ) throws(WireError) -> IncomingStream? {
         guard message.bytes.first != StateMarker.code else {
             try receiveMarker(message, from: peer)
             return nil
         }
-        let entry = try IncomingStream.Entry(message)
+        let entry = try IncomingStream.Entry(exchange(&message.bytes, with: []), key: message.key)
         let stream: IncomingStream =
-            if let known = peer.incoming[message.channel] { known } else {
+            if let known = peer.stream(on: message.channel) { known } else {
                 try open(message, from: peer)
             }
         guard message.lane == .reliable || !stream.isReliable else { throw .invalid(at: 0) }
         // Admitted fast and protocol messages are consumed at once, so they need no space.
         let isStored: Bool =
-            stream.sender == nil || stream.isReliable && stream.header.flow.channel.isForApplication
+            stream.origin == nil || stream.isReliable && stream.header.flow.channel.isForApplication
         if isStored,
             (stream.channel?.buffered ?? stream.buffered) + entry.cost > FlowControl.channelLimit
                 || context.statistics.bufferedBytes + entry.cost > FlowControl.nodeLimit
@@ -58,12 +61,12 @@ final class Inbox {
             context.statistics.refused += UInt64(entry.payloads.count)
             return nil
         }
-        while !stream.isReliable, stream.sender == nil, stream.buffered > FlowControl.initialWindow
+        while !stream.isReliable, stream.origin == nil, stream.buffered > FlowControl.initialWindow
         {
             stream.dropFirst()
         }
-        stream.append(entry)
         schedule(stream, isUrgent: entry.envelope.flags.contains(.awaited))
+        stream.append(consume entry)
         return stream
     }
 
@@ -153,7 +156,7 @@ final class Inbox {
             guard sender.process == stream.process else {
                 return close(stream, refusing: .senderUnknown)
             }
-            guard stream.sender == nil else { return }
+            guard stream.origin == nil else { return }
             guard let channel = state(of: header.flow.channel, in: header.session) else {
                 return close(stream, refusing: .tooManyChannels)
             }
@@ -162,7 +165,7 @@ final class Inbox {
         }
         let missing: ParticipantID = isRecipient ? header.flow.source : header.target
         // The local log may be any time behind, so it is the sender that gives up on a missing join.
-        guard stream.sender != nil || context.roster.hasLeft(missing, header.session) else {
+        guard stream.origin != nil || context.roster.hasLeft(missing, header.session) else {
             return
         }
         close(stream, refusing: isRecipient ? .senderUnknown : .recipientLeft)
@@ -193,7 +196,7 @@ final class Inbox {
     }
 
     private func schedule(_ stream: IncomingStream, isUrgent: Bool) {
-        guard stream.isReliable, stream.sender != nil else { return }
+        guard stream.isReliable, stream.origin != nil else { return }
         if !stream.needsAcknowledgment { unacknowledged.append(stream) }
         stream.needsAcknowledgment = true
         deadline =

@@ -10,16 +10,24 @@ final class IncomingStream {
         let payloads: Payloads
         let cost: Int
 
-        init(_ message: ReceivedMessage) throws(WireError) {
-            var reader = ByteReader(message.bytes.raw)
-            envelope = try Envelope(reading: &reader)
-            key = message.key
+        @inline(__always)
+        init(_ bytes: consuming [UInt8], key: UInt64) throws(WireError) {
+            let start: Int
+            (envelope, start) = try Self.readEnvelope(bytes.raw)
+            let size: Int = bytes.count - start
+            self.key = key
             payloads = try Payloads(
-                message.bytes,
-                after: reader.offset,
+                consume bytes,
+                after: start,
                 isRow: envelope.flags.contains(.multiple)
             )
-            cost = FlowControl.cost(bytes: reader.remaining, messages: payloads.count)
+            cost = FlowControl.cost(bytes: size, messages: payloads.count)
+        }
+
+        private static func readEnvelope(_ bytes: RawSpan) throws(WireError) -> (Envelope, end: Int)
+        {
+            var reader = ByteReader(bytes)
+            return (try Envelope(reading: &reader), reader.offset)
         }
     }
 
@@ -35,11 +43,12 @@ final class IncomingStream {
     /// `nil` once the stream is closed or refused.
     private(set) var peer: Peer?
     /// `nil` until the stream is admitted.
-    private(set) var sender: Participant?
+    private(set) var origin: MessageOrigin?
     private(set) var channel: ChannelState?
     /// The cost of the queue, plus that of reliable batches which readers have not consumed.
     private(set) var buffered: Int = 0
-    private(set) var queue: Queue<Entry> = Queue()
+    private(set) var queue: Ring<Entry> = Ring()
+    private(set) var queuedCost: Int = 0
     var needsAcknowledgment: Bool = false
     /// What the recipient's last snapshot contained, once the recipient has left.
     var covered: StateCut = StateCut()
@@ -71,18 +80,20 @@ final class IncomingStream {
     var owesCredit: Bool { unreported >= FlowControl.initialWindow / 4 }
 
     func admit(from sender: Participant, to channel: ChannelState) {
-        assert(self.sender == nil && sender.id == header.flow.source && sender.process == process)
-        self.sender = sender
+        assert(origin == nil && sender.id == header.flow.source && sender.process == process)
+        origin = MessageOrigin(stream: id, header: header, sender: sender)
         self.channel = channel
         channel.buffered += buffered
     }
 
-    func append(_ entry: Entry) {
+    @inline(__always)
+    func append(_ entry: consuming Entry) {
         assert(peer != nil, "a closed stream takes no messages")
         lastSequence = entry.envelope.sequence
         batchCount &+= 1
-        queue.append(entry, byteCount: entry.cost)
+        queuedCost += entry.cost
         charge(entry.cost)
+        queue.append(entry)
     }
 
     /// Makes the following batches wait until the local state has reached the marker's position.
@@ -119,11 +130,14 @@ final class IncomingStream {
 
     /// Removes the oldest batch, if the stream is admitted and the batch need not wait.
     func next() -> MessageBatch? {
-        guard let sender, barriers == nil || !isWaitingForState(), let entry = queue.popFirst()
-        else { return nil }
-        context.statistics.admitted +=
-            header.flow.channel.isForApplication ? UInt64(entry.payloads.count) : 0
-        return MessageBatch(entry, on: self, from: sender)
+        guard !queue.isEmpty, let origin, barriers == nil || !isWaitingForState() else {
+            return nil
+        }
+        queuedCost -= queue[0].cost
+        if header.flow.channel.isForApplication {
+            context.statistics.admitted += UInt64(queue[0].payloads.count)
+        }
+        return MessageBatch(queue.removeFirst(), from: origin)
     }
 
     func release(_ cost: Int) {
@@ -133,14 +147,15 @@ final class IncomingStream {
 
     /// Drops the oldest entry of a stream that is not admitted.
     func dropFirst() {
-        assert(sender == nil, "only the application may give up admitted messages")
+        assert(origin == nil, "only the application may give up admitted messages")
         guard let entry = queue.popFirst() else { return }
         context.statistics.refused += UInt64(entry.payloads.count)
+        queuedCost -= entry.cost
         charge(-entry.cost)
     }
 
     func acknowledge() {
-        assert(sender != nil, "an acknowledgment promises admission")
+        assert(origin != nil, "an acknowledgment promises admission")
         var window: Int = FlowControl.initialWindow
         if channel?.hasReader == true {
             let participants: Int = max(1, context.roster.participants(of: header.session).count)
@@ -160,9 +175,9 @@ final class IncomingStream {
 
     /// Ends the stream; admitted messages remain readable.
     func close(refusing reason: Acknowledgment.Kind? = nil) {
-        if let reason { send(reason, sender == nil ? 0 : lastSequence) }
+        if let reason { send(reason, origin == nil ? 0 : lastSequence) }
         peer = nil
-        while sender == nil, !queue.isEmpty { dropFirst() }
+        while origin == nil, !queue.isEmpty { dropFirst() }
     }
 
     private func charge(_ cost: Int) {

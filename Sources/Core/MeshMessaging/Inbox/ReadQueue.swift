@@ -64,7 +64,7 @@ package final class ReadQueue {
 
     // A topic and its readers refer to each other.
     deinit {
-        for topic in topics { for reader in topic.readers { topic.remove(reader) } }
+        for topic in topics { for reader in topic.readers.elements { topic.remove(reader) } }
     }
 
     package var needsPoll: Bool {
@@ -72,10 +72,10 @@ package final class ReadQueue {
             || report.isReading || needsTimer && deadline == nil
     }
 
-    package var isEmpty: Bool { topics.allSatisfy(\.entries.isEmpty) }
+    package var isEmpty: Bool { topics.allSatisfy { $0.entries.isEmpty } }
 
     /// Whether the queue has neither a reader nor a message.
-    package var isUnused: Bool { isEmpty && topics.allSatisfy(\.readers.isEmpty) }
+    package var isUnused: Bool { isEmpty && topics.allSatisfy { $0.readers.isEmpty } }
 
     package var drops: DropCounts {
         var total: DropCounts = reportedDrops

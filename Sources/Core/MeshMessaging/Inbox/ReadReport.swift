@@ -20,26 +20,27 @@ package struct ReadReport: Sendable {
 
     /// Adds a release, merging it with the previous one where possible.
     mutating func append(_ release: Release) {
-        var release: Release = release
+        let last: Int = releases.count - 1
         cost += release.cost
-        if !hasReceipt, let last = releases.last, last.stream == release.stream,
-            last.envelope.sequence + 1 == release.firstSequence, last.isRead == release.isRead
+        if !hasReceipt, last >= 0, releases[last].stream == release.stream,
+            releases[last].envelope.sequence + 1 == release.firstSequence,
+            releases[last].isRead == release.isRead
         {
-            release.firstSequence = last.firstSequence
-            release.cost += releases.removeLast().cost
+            releases[last].extend(by: release)
+        } else {
+            releases.append(release)
         }
         hasReceipt = hasReceipt || release.envelope.flags.contains(.receipt)
-        releases.append(release)
     }
 }
 
 /// The credit of consecutive batches, with the envelope of the last one.
 struct Release: Sendable {
     let stream: UInt64
-    let envelope: Envelope
+    private(set) var envelope: Envelope
     let isRead: Bool
-    var firstSequence: UInt64
-    var cost: Int
+    let firstSequence: UInt64
+    private(set) var cost: Int
 
     init(_ batch: MessageBatch, isRead: Bool) {
         stream = batch.stream
@@ -48,6 +49,8 @@ struct Release: Sendable {
         cost = batch.cost
         self.isRead = isRead
     }
+
+    mutating func extend(by next: Release) { (envelope, cost) = (next.envelope, cost + next.cost) }
 }
 
 /// Counts of admitted messages that the application gave up.

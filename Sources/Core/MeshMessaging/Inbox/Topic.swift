@@ -7,15 +7,13 @@ final class Topic {
     struct Entry {
         let batch: MessageBatch
         let annotation: (any AnyObject & Sendable)?
-        let end: Int
+        let (start, end): (Int, Int)
         var holdsCredit: Bool
-
-        var start: Int { end - batch.payloads.count }
     }
 
     let id: UInt64
-    private(set) var entries: Queue<Entry> = Queue()
-    private(set) var readers: [ReadQueue.Reader] = []
+    private(set) var entries: Ring<Entry> = Ring()
+    private(set) var readers: Ring<ReadQueue.Reader> = Ring()
     private(set) var hadReader: Bool = false
     /// Whether the topic has been without a reader for so long that it holds no credit.
     private(set) var isAbandoned: Bool = false
@@ -23,6 +21,7 @@ final class Topic {
     var idleSince: Instant?
 
     private var end: Int = 0
+    private var cost: Int = 0
     /// The first message that no reader has taken, where the next new reader starts.
     private var untaken: Int = 0
     private var lastProgress: Int = 0
@@ -30,13 +29,19 @@ final class Topic {
     init(_ id: UInt64) { self.id = id }
 
     /// The position before which all readers have finished.
-    private var consumed: Int { readers.reduce(untaken) { min($0, $1.consumed) } }
+    private var consumed: Int { readers.indices.reduce(untaken) { min($0, readers[$1].consumed) } }
 
     func append(_ batch: MessageBatch, annotation: (any AnyObject & Sendable)?, holdsCredit: Bool) {
-        end += batch.payloads.count
+        let start: Int = exchange(&end, with: end + batch.payloads.count)
+        cost += batch.cost
         entries.append(
-            Entry(batch: batch, annotation: annotation, end: end, holdsCredit: holdsCredit),
-            byteCount: batch.cost
+            Entry(
+                batch: batch,
+                annotation: annotation,
+                start: start,
+                end: end,
+                holdsCredit: holdsCredit
+            )
         )
     }
 
@@ -50,16 +55,16 @@ final class Topic {
     func remove(_ reader: ReadQueue.Reader) { readers.removeAll { $0 === reader } }
 
     func hasMessages(for reader: ReadQueue.Reader) -> Bool {
-        entries.last?.end ?? 0 > reader.position
+        !entries.isEmpty && entries[entries.count - 1].end > reader.position
     }
 
     func take(for reader: ReadQueue.Reader, limit: Int) -> ReadQueue.Slice? {
         let position: Int = reader.position
-        let index: Int =
-            entries[0]?.end ?? 0 > position ? 0 : entries.partition { $0.end > position }
-        guard let entry = entries[index] else { return nil }
+        let index: Int = entries.partition { entries[$0].end > position }
+        guard index < entries.count else { return nil }
+        let entry: Entry = entries[index]
         let first: Int = max(0, position - entry.start)
-        let count: Int = min(limit, entry.batch.payloads.count - first)
+        let count: Int = min(limit, entry.end - entry.start - first)
         reader.position = entry.start + first + count
         reader.batch = entry.start..<entry.end
         untaken = max(untaken, reader.position)
@@ -81,17 +86,18 @@ final class Topic {
 
     /// Removes the batches that all readers have finished.
     func trim(into report: inout ReadReport) {
-        while let end = entries[0]?.end, end <= untaken, end <= consumed,
-            let entry = entries.popFirst()
-        {
+        while !entries.isEmpty, entries[0].end <= consumed {
+            let entry: Entry = entries.removeFirst()
+            cost -= entry.batch.cost
             if entry.holdsCredit { report.append(Release(entry.batch, isRead: true)) }
         }
     }
 
     /// Skips and counts the oldest messages beyond the limits; one batch may exceed `bytes`.
     func limit(messages: Int, bytes: Int, into report: inout ReadReport) {
-        while let first = entries.first {
-            let isTooLarge: Bool = entries.count > 1 && entries.byteCount > bytes
+        while !entries.isEmpty {
+            let first: Entry = entries[0]
+            let isTooLarge: Bool = entries.count > 1 && cost > bytes
             let floor: Int = isTooLarge ? first.end : min(first.end, end - messages)
             guard floor > first.start else { return }
             assert(!first.holdsCredit, "a message that holds credit is never dropped")
@@ -99,12 +105,12 @@ final class Topic {
                 report.drops.unclaimed += UInt64(max(0, floor - max(untaken, first.start)))
             }
             untaken = max(untaken, floor)
-            for reader in readers where reader.position < floor {
+            for reader in readers.elements where reader.position < floor {
                 report.drops.overrun += UInt64(floor - reader.position)
                 reader.position = floor
             }
             guard floor == first.end else { return }
-            entries.popFirst()
+            cost -= entries.removeFirst().batch.cost
         }
     }
 
@@ -113,10 +119,8 @@ final class Topic {
         assert(readers.isEmpty)
         isAbandoned = true
         remove(isRead: false, into: &report) { $0.envelope.flags.contains(.receipt) }
-        for index in 0..<entries.count {
-            guard let entry = entries[index], entry.holdsCredit else { continue }
-            report.append(Release(entry.batch, isRead: false))
-            entries[index]?.holdsCredit = false
+        for index in entries.indices where exchange(&entries[index].holdsCredit, with: false) {
+            report.append(Release(entries[index].batch, isRead: false))
         }
     }
 
@@ -125,8 +129,9 @@ final class Topic {
         into report: inout ReadReport,
         where predicate: (MessageBatch) -> Bool
     ) {
-        for reader in readers { reader.batch = 0..<0 }
+        for reader in readers.elements { reader.batch = 0..<0 }
         for entry in entries.removeAll(where: { predicate($0.batch) }) {
+            cost -= entry.batch.cost
             if entry.holdsCredit { report.append(Release(entry.batch, isRead: isRead)) }
             if !isRead {
                 report.drops.unclaimed += UInt64(max(0, entry.end - max(entry.start, untaken)))

@@ -5,13 +5,19 @@ import MeshWire
 /// Splits sends into batches, queues them on one stream per recipient, and runs the streams' timers.
 final class Outbox {
     /// The numbering of one flow, and its stream to each recipient.
-    private final class Route {
+    final class Route {
         let flow: Flow
-        var sequence: UInt64
-        var targets: [ParticipantID: OutgoingStream] = [:]
+        fileprivate var sequence: UInt64
+        fileprivate var targets: [ParticipantID: OutgoingStream] = [:] {
+            didSet { broadcast = nil }
+        }
+        /// The streams to all other participants, for one version of the roster.
+        fileprivate var broadcast: (session: SessionID, version: Int, targets: [Target])?
 
         init(_ flow: Flow, after sequence: UInt64) { (self.flow, self.sequence) = (flow, sequence) }
     }
+
+    fileprivate typealias Target = (stream: OutgoingStream, isAway: Bool)
 
     /// The serial number of the newest batch.
     private(set) var serial: UInt64 = 0
@@ -22,7 +28,10 @@ final class Outbox {
     private var peers: [Peer] = []
     private var routes: [Flow: Route] = [:]
     private var lastRoute: Route?
-    private var scheduled: [OutgoingStream] = []
+    private var lastPeer: Peer?
+    /// The latest sends, oldest first, to be used again.
+    private var recentSends: Ring<Send> = Ring()
+    private var scheduled: Ring<OutgoingStream> = Ring()
     private var checkDue: Instant?
     private var expiryDue: Instant?
 
@@ -30,6 +39,7 @@ final class Outbox {
     static let channelHighWater: Int = Limits.channels * 7 / 8
     private static let channelLowWater: Int = Limits.channels * 3 / 4
     private static let reclaimInterval: Duration = .milliseconds(20)
+    private static let recentSendLimit: Int = 512
     private static let checkInterval: Duration = .milliseconds(250)
     /// The bytes of a datagram that are not available to a batch.
     private static let overhead: Int = Limits.sealOverheadBytes + Envelope.maximumBytes + 88
@@ -52,55 +62,56 @@ final class Outbox {
             .filter { $0.send.request == request && !$0.isFinished }
     }
 
-    /// Queues messages for the participants that are in the session now.
+    /// Queues messages for the participants that are in the session now, and returns their sequence numbers.
+    @inline(__always)
     @discardableResult
     func send(
-        _ message: OutboundMessage,
+        _ message: borrowing OutboundMessage,
         for owner: Send.Owner,
         datagramBytes: (NodeID) -> Int? = { _ in nil }
-    ) -> Send? {
+    ) -> (send: Send, route: Route, sequences: ClosedRange<UInt64>)? {
         assert(!message.payloads.isEmpty && message.channel.name.utf8.count <= Channel.nameLimit)
-        guard let source = context.roster.local(in: message.session)?.id else {
-            owner.refuse(.notActive, in: context)
-            return nil
-        }
-        if let large = message.payloads.first(where: { $0.count > OutboundMessage.byteLimit }) {
+        let size: Int = message.payloads.largest
+        guard let source = context.roster.localID(in: message.session),
+            size <= OutboundMessage.byteLimit
+        else {
+            let isActive: Bool = context.roster.local(in: message.session) != nil
             owner.refuse(
-                .tooLarge(size: large.count, limit: OutboundMessage.byteLimit),
+                isActive ? .tooLarge(size: size, limit: OutboundMessage.byteLimit) : .notActive,
                 in: context
             )
             return nil
         }
-        var recipients: [Participant] = context.roster.participants(of: message.session)
-        var absent: [ParticipantID] = []
-        if case .only(let chosen) = message.recipients {
-            recipients = recipients.filter { chosen.contains($0.id) || $0.id == source }
-            absent = chosen.filter { id in !recipients.contains { $0.id == id } }
-        }
-        var packetBytes: Int = Limits.datagramFloorBytes
-        if message.payloads.count > 1, message.channel.lane == .reliable {
-            packetBytes =
-                recipients.filter { $0.id != source }
-                .map { datagramBytes($0.process.nodeID) ?? packetBytes }.min() ?? packetBytes
-        }
-        let route: Route = route(of: message.flow(from: source))
-        let send = Send(
-            message,
-            for: owner,
-            parts: parts(of: message, on: route, limit: packetBytes - Self.overhead),
-            recipients: recipients.count - 1 + absent.count,
-            context: context
+        let route: Route = route(of: message, from: source)
+        let (targets, absent): ([Target], [ParticipantID]?) = targets(
+            of: message.recipients,
+            on: route,
+            in: message.session
         )
-        for id in absent { Delivery(send, to: id).finish(.notActive) }
-        for recipient in recipients where recipient.id != source {
-            let stream: OutgoingStream =
-                route.targets[recipient.id] ?? open(route, to: recipient, in: message.session)
-            stream.enqueue(Delivery(send, to: recipient.id), isAway: !recipient.isPresent)
+        let (send, first): (Send, UInt64) = (takeSend(), route.sequence + 1)
+        if message.payloads.count == 1 {
+            append(MessageBody(bytes: message.payloads[0]), of: message, to: send, on: route)
+        } else {
+            let floor: Int = Limits.datagramFloorBytes
+            let sizes: [Int] =
+                message.channel.lane == .fast
+                ? [] : targets.map { datagramBytes($0.stream.process.nodeID) ?? floor }
+            for body in MessageBody.gather(
+                message.payloads.array,
+                upTo: (sizes.min() ?? floor) - Self.overhead
+            ) {
+                append(body, of: message, to: send, on: route)
+            }
+        }
+        send.begin(message, for: owner, recipients: targets.count + (absent?.count ?? 0))
+        if let absent { for id in absent { Delivery(send, to: id).finish(.notActive) } }
+        for (stream, isAway) in targets {
+            stream.enqueue(Delivery(send, to: stream.header.target), isAway: isAway)
             schedule(stream)
         }
         expiryDue = earliest(expiryDue, send.expiry)
         if checkDue == nil { checkDue = context.now + Self.checkInterval }
-        return send
+        return (send, route, first...route.sequence)
     }
 
     /// Sends a message of a session protocol.
@@ -121,7 +132,7 @@ final class Outbox {
         message.priority = priority
         // A snapshot may take any time to transfer; small messages must not accumulate.
         if priority == .high { message.expires = Limits.grace }
-        return send(message, for: .none)
+        return send(message, for: .none)?.send
     }
 
     func fail(_ reason: SendFailure, endpoint: inout Endpoint, where isSelected: (Send) -> Bool) {
@@ -137,8 +148,10 @@ final class Outbox {
     }
 
     func peer(_ node: NodeID) -> Peer? {
+        if lastPeer?.process.nodeID == node { return lastPeer }
         let index: Int = position(of: node)
-        return index < peers.count && peers[index].process.nodeID == node ? peers[index] : nil
+        lastPeer = index < peers.count && peers[index].process.nodeID == node ? peers[index] : nil
+        return lastPeer
     }
 
     func connect(_ peer: Peer) {
@@ -151,6 +164,7 @@ final class Outbox {
 
     func disconnect(_ peer: Peer, reason: SendFailure, endpoint: inout Endpoint) {
         peers.removeAll { $0 === peer }
+        lastPeer = nil
         context.unflushed.removeAll { $0 === peer }
         for stream in streams where stream.peer === peer {
             stream.peer = nil
@@ -195,12 +209,10 @@ final class Outbox {
     }
 
     func transmit(endpoint: inout Endpoint) {
-        guard !scheduled.isEmpty else { return }
-        for stream in scheduled {
+        while let stream = scheduled.popFirst() {
             stream.isScheduled = false
             stream.transmit(endpoint: &endpoint)
         }
-        scheduled.removeAll(keepingCapacity: true)
     }
 
     /// Closes the least recently used idle channels of busy connections, and retries the waiting streams.
@@ -224,29 +236,83 @@ final class Outbox {
         context.reclaimDeadline = starved.isEmpty ? nil : context.now + Self.reclaimInterval
     }
 
-    private func parts(of message: OutboundMessage, on route: Route, limit: Int) -> [Send.Part] {
-        func part(_ body: MessageBody) -> Send.Part {
-            serial += 1
-            route.sequence += 1
-            let envelope = Envelope(
-                flags: body.count > 1 ? message.flags.union(.multiple) : message.flags,
-                sequence: route.sequence,
-                topic: message.topic
-            )
-            return Send.Part(
-                serial: serial,
-                sequence: route.sequence,
-                envelope: envelope.encoded,
-                body: body
-            )
+    private func takeSend() -> Send {
+        let send: Send
+        if !recentSends.isEmpty, isKnownUniquelyReferenced(&recentSends[0]) {
+            send = recentSends.removeFirst()
+            send.reset()
+        } else {
+            send = Send(context)
+            if recentSends.count >= Self.recentSendLimit { recentSends.dropFirst() }
         }
-        return message.payloads.count == 1
-            ? [part(MessageBody(bytes: message.payloads[0]))]
-            : MessageBody.gather(message.payloads, upTo: limit).map(part)
+        recentSends.append(send)
+        return send
     }
 
-    private func route(of flow: Flow) -> Route {
-        if let lastRoute, lastRoute.flow == flow { return lastRoute }
+    @inline(__always)
+    private func append(
+        _ body: consuming MessageBody,
+        of message: borrowing OutboundMessage,
+        to send: Send,
+        on route: Route
+    ) {
+        serial += 1
+        route.sequence += 1
+        let flags: Envelope.Flags = body.count > 1 ? message.flags.union(.multiple) : message.flags
+        let envelope = Envelope(flags: flags, sequence: route.sequence, topic: message.topic)
+        send.append(
+            Send.Part(
+                serial: serial,
+                sequence: route.sequence,
+                body: body,
+                envelope: envelope.encoded
+            )
+        )
+    }
+
+    /// Returns the recipients' streams, and the chosen recipients that are not in the session.
+    @inline(__always)
+    private func targets(
+        of recipients: Recipients,
+        on route: Route,
+        in session: SessionID
+    ) -> ([Target], [ParticipantID]?) {
+        if case .all = recipients, let known = route.broadcast, known.session == session,
+            known.version == context.roster.version
+        {
+            return (known.targets, nil)
+        }
+        return findTargets(of: recipients, on: route, in: session)
+    }
+
+    private func findTargets(
+        of recipients: Recipients,
+        on route: Route,
+        in session: SessionID
+    ) -> ([Target], [ParticipantID]?) {
+        let all: [Participant] = context.roster.participants(of: session)
+        let chosen: [ParticipantID]? =
+            if case .only(let chosen) = recipients { chosen } else { nil }
+        var targets: [Target] = []
+        for other in all where other.id != route.flow.source && chosen?.contains(other.id) != false
+        {
+            targets.append(
+                (route.targets[other.id] ?? open(route, to: other, in: session), !other.isPresent)
+            )
+        }
+        if chosen == nil { route.broadcast = (session, context.roster.version, targets) }
+        return (targets, chosen?.filter { id in !all.contains { $0.id == id } })
+    }
+
+    @inline(__always)
+    private func route(of message: borrowing OutboundMessage, from source: ParticipantID) -> Route {
+        if let lastRoute, lastRoute.flow.source == source,
+            lastRoute.flow.priority == message.priority,
+            lastRoute.flow.channel == message.channel
+        {
+            return lastRoute
+        }
+        let flow: Flow = message.flow(from: source)
         // No sequence exceeds the serial number, so a forgotten flow resumes without reusing one.
         let route: Route = routes[flow] ?? Route(flow, after: serial)
         (routes[flow], lastRoute) = (route, route)

@@ -8,6 +8,7 @@ final class OutgoingStream {
         let serial: UInt64
         let sequence: UInt64
         let token: SendToken
+        let cost: Int
     }
 
     /// The cost of the waiting messages that count as accepted.
@@ -26,10 +27,11 @@ final class OutgoingStream {
 
     private let context: Context
     private var number: ChannelNumber?
-    private var waiting: Queue<Delivery> = Queue()
-    /// The newest deliveries of `waiting`, which exceed the send buffer.
-    private var unaccepted: Queue<Delivery> = Queue()
-    private var inFlight: Queue<Transmission> = Queue()
+    private var waiting: Ring<Delivery> = Ring()
+    /// The number of deliveries at the front of `waiting` that are within the send buffer.
+    private var acceptedCount: Int = 0
+    private var inFlight: Ring<Transmission> = Ring()
+    private var cost: (waiting: Int, unaccepted: Int, inFlight: Int) = (0, 0, 0)
     private var receipts: [UInt64: Delivery] = [:]
     private var credit: Int = FlowControl.initialWindow
     /// The position in the last ``StateMarker`` on the transport channel.
@@ -57,7 +59,7 @@ final class OutgoingStream {
     var isIdle: Bool { waiting.isEmpty && inFlight.isEmpty && receipts.isEmpty }
     var isStarved: Bool { starvedSince != nil && peer != nil && !waiting.isEmpty }
     private var isSilent: Bool { peer?.isSilent ?? true }
-    private var hasCredit: Bool { inFlight.byteCount < credit }
+    private var hasCredit: Bool { cost.inFlight < credit }
 
     /// Whether waiting for this stream is pointless for now.
     var isStuck: Bool {
@@ -67,8 +69,8 @@ final class OutgoingStream {
 
     /// Whether all batches up to `serial` were admitted or have failed.
     func isFlushed(through serial: UInt64) -> Bool {
-        let oldest: UInt64? = inFlight.first?.serial ?? waiting.first?.send.parts.first?.serial
-        return oldest ?? .max > serial
+        guard inFlight.isEmpty else { return inFlight[0].serial > serial }
+        return waiting.isEmpty || waiting[0].send.parts[0].serial > serial
     }
 
     /// Whether the stream has a transport channel that it can give up without losing anything.
@@ -81,23 +83,26 @@ final class OutgoingStream {
             && endpoint.isSettled(number, to: process.nodeID)
     }
 
-    func enqueue(_ delivery: Delivery, isAway: Bool) {
+    func enqueue(_ delivery: consuming Delivery, isAway: Bool) {
         if isIdle { lastProgress = context.now }
         isUnresponsive = isSilent && (isUnresponsive || isAway)
         if delivery.send.options.lane == .fast {
             guard peer != nil else { return delivery.finish(.peerLost) }
         } else if isUnresponsive || isStalled {
             delivery.skip()
-            guard !isStalled, waiting.byteCount < Self.backlogLimit else {
+            guard !isStalled, cost.waiting < Self.backlogLimit else {
                 return delivery.finish(.backlogFull)
             }
         }
-        waiting.append(delivery, byteCount: delivery.send.cost)
-        unaccepted.append(delivery, byteCount: delivery.send.cost)
+        cost.waiting += delivery.send.cost
+        cost.unaccepted += delivery.send.cost
+        waiting.append(delivery)
     }
 
     func transmit(endpoint: inout Endpoint) {
-        while let peer, hasCredit, let delivery = waiting.first {
+        var done: Int = 0
+        while done < waiting.count, hasCredit, let peer {
+            let delivery: Delivery = waiting[done]
             if let expiry = delivery.send.expiry, expiry <= context.now {
                 delivery.finish(.expired)
             }
@@ -115,24 +120,30 @@ final class OutgoingStream {
                 delivery.finish(SendFailure(error))
             }
             if delivery.isFinished || delivery.transmitted == delivery.send.parts.count {
-                waiting.popFirst()
+                (done, cost.waiting) = (done + 1, cost.waiting - delivery.send.cost)
             }
         }
-        while let first = unaccepted.first,
-            waiting.byteCount - unaccepted.byteCount + first.send.cost <= Self.sendBuffer
+        while acceptedCount < waiting.count,
+            cost.waiting - cost.unaccepted + waiting[acceptedCount].send.cost <= Self.sendBuffer
         {
-            unaccepted.popFirst()?.accept()
+            cost.unaccepted -= waiting[acceptedCount].send.cost
+            waiting[acceptedCount].accept()
+            acceptedCount += 1
         }
+        assert(done <= acceptedCount)
+        for _ in 0..<done { waiting.dropFirst() }
+        acceptedCount -= done
         blockedSince = waiting.isEmpty || credit > 0 ? nil : blockedSince ?? context.now
         if blockedSince == nil { hasReportedBlock = false }
     }
 
     func receive(_ acknowledgment: Acknowledgment, endpoint: inout Endpoint) {
         (lastProgress, isUnresponsive, isStalled) = (context.now, false, false)
-        while let first = inFlight.first, first.sequence <= acknowledgment.sequence,
+        while !inFlight.isEmpty, inFlight[0].sequence <= acknowledgment.sequence,
             acknowledgment.kind != .read, acknowledgment.kind != .unread
         {
-            inFlight.popFirst()
+            let first: Transmission = inFlight.removeFirst()
+            cost.inFlight -= first.cost
             if !first.delivery.send.wantsReceipt { first.delivery.confirmPart() }
         }
         switch acknowledgment.kind {
@@ -186,12 +197,17 @@ final class OutgoingStream {
         let selected: [Delivery] = deliveries.filter { isSelected($0.send) }
         guard !selected.isEmpty else { return }
         for delivery in selected { delivery.finish(reason) }
-        _ = waiting.removeAll(where: \.isFinished)
-        _ = unaccepted.removeAll(where: \.isFinished)
+        acceptedCount -= (0..<acceptedCount).count { waiting[$0].isFinished }
+        waiting.removeAll(where: \.isFinished)
+        cost.waiting = waiting.indices.reduce(0) { $0 + waiting[$1].send.cost }
+        cost.unaccepted = (acceptedCount..<waiting.count).reduce(0) { $0 + waiting[$1].send.cost }
         // order: filtering does not depend on it
         receipts = receipts.filter { !$0.value.isFinished }
-        for transmission in inFlight.removeAll(where: \.delivery.isFinished) where peer != nil {
-            endpoint.cancel(transmission.token, to: process.nodeID, now: context.now)
+        for transmission in inFlight.removeAll(where: \.delivery.isFinished) {
+            cost.inFlight -= transmission.cost
+            if peer != nil {
+                endpoint.cancel(transmission.token, to: process.nodeID, now: context.now)
+            }
         }
     }
 
@@ -210,8 +226,7 @@ final class OutgoingStream {
     /// The deliveries in all stages, oldest first; one may appear more than once.
     var deliveries: [Delivery] {
         receipts.sorted { $0.key < $1.key }.map(\.value)
-            + (0..<inFlight.count).compactMap { inFlight[$0]?.delivery }
-            + (0..<waiting.count).compactMap { waiting[$0] }
+            + inFlight.elements.map(\.delivery) + waiting.elements
     }
 
     /// Whether a delivery may wait while idle channels are closed; it gives up if none comes free.
@@ -256,10 +271,13 @@ final class OutgoingStream {
             )
             marked = delivery.send.statePosition
         }
-        let part: Send.Part = delivery.send.parts[delivery.transmitted]
+        let (send, index): (Send, Int) = (delivery.send, delivery.transmitted)
+        let (sequence, partCost): (UInt64, Int) = (
+            send.parts[index].sequence, send.parts[index].cost
+        )
         var options: SendOptions = delivery.send.options
         if options.lane == .fast, header.flow.channel.kind == .messenger,
-            part.body.bytes.count > Self.fastLimit
+            send.parts[index].body.bytes.count > Self.fastLimit
         {
             options = SendOptions(
                 isOrdered: false,
@@ -268,8 +286,8 @@ final class OutgoingStream {
             )
         }
         let token: SendToken = try endpoint.send(
-            head: part.envelope,
-            part.body.bytes,
+            head: send.parts[index].envelope,
+            send.parts[index].body.bytes,
             on: channel,
             to: process.nodeID,
             options: options,
@@ -277,17 +295,21 @@ final class OutgoingStream {
         )
         delivery.transmitted += 1
         guard delivery.send.options.lane == .reliable else { return delivery.confirmPart() }
-        assert(inFlight.last?.sequence ?? 0 < part.sequence, "acknowledgments are cumulative")
+        assert(
+            inFlight.isEmpty || inFlight[inFlight.count - 1].sequence < sequence,
+            "acknowledgments are cumulative"
+        )
         inFlight.append(
             Transmission(
                 delivery: delivery,
-                serial: part.serial,
-                sequence: part.sequence,
-                token: token
-            ),
-            byteCount: part.cost
+                serial: send.parts[index].serial,
+                sequence: sequence,
+                token: token,
+                cost: partCost
+            )
         )
-        if delivery.send.wantsReceipt { receipts[part.sequence] = delivery }
+        cost.inFlight += partCost
+        if delivery.send.wantsReceipt { receipts[sequence] = delivery }
     }
 }
 

@@ -2,15 +2,18 @@ import MeshTransport
 import MeshWire
 
 /// One send request, which combines its deliveries into events for the application.
+///
+/// The outbox reuses a finished send once nothing else refers to it, so that a message allocates nothing.
 final class Send {
     /// One batch, encoded once for all recipients.
     struct Part {
         /// Its place among all of this node's batches, and in its flow.
         let serial: UInt64
         let sequence: UInt64
-        let envelope: [UInt8]
         let body: MessageBody
+        let envelope: ShortBytes
 
+        @inline(__always)
         var cost: Int { FlowControl.cost(bytes: body.bytes.count, messages: body.count) }
     }
 
@@ -35,62 +38,78 @@ final class Send {
         }
     }
 
-    let request: RequestID?
-    let parts: [Part]
-    let cost: Int
-    let options: SendOptions
-    let wantsReceipt: Bool
-    let expiry: Instant?
+    /// The progress towards one recipient.
+    fileprivate struct Progress {
+        let recipient: ParticipantID
+        /// The numbers of parts that the transport has taken, and that the recipient has confirmed.
+        var (transmitted, confirmed): (Int, Int) = (0, 0)
+        var (isAccepted, isSkipped, isFinished): (Bool, Bool, Bool) = (false, false, false)
+
+        init(recipient: ParticipantID) { self.recipient = recipient }
+    }
+
+    private(set) var request: RequestID?
+    /// Empty once the send is finished.
+    private(set) var parts: Ring<Part> = Ring()
+    private(set) var cost: Int = 0
+    private(set) var options: SendOptions = .reliable
+    private(set) var wantsReceipt: Bool = false
+    private(set) var expiry: Instant?
     /// The room state that a recipient must have before it reads; zero if it need not wait.
-    let statePosition: Position
+    private(set) var statePosition: Position = .zero
     private(set) var report: SendReport = SendReport()
+    fileprivate var progress: Ring<Progress> = Ring()
 
     private let context: Context
-    private let allowance: Int
+    private var allowance: Int = 0
     private var observer: (any AnyObject & Sendable)?
-    private let messageCount: Int
+    private var messageCount: Int = 0
     /// The numbers of deliveries that are not accepted, not finished, and neither finished nor skipped.
-    private var unaccepted: Int
-    private var unfinished: Int
-    private var awaited: Int
+    private var (unaccepted, unfinished, awaited): (Int, Int, Int) = (0, 0, 0)
     private var skippedFailures: Int = 0
 
-    init(
-        _ message: OutboundMessage,
-        for owner: Owner,
-        parts: [Part],
-        recipients: Int,
-        context: Context
-    ) {
+    init(_ context: Context) { self.context = context }
+
+    var isFinished: Bool { unfinished == 0 }
+
+    @inline(__always)
+    func append(_ part: consuming Part) {
+        cost += part.cost
+        parts.append(part)
+    }
+
+    /// Starts a send whose parts have been appended.
+    @inline(__always)
+    func begin(_ message: borrowing OutboundMessage, for owner: Owner, recipients: Int) {
+        assert(isFinished && !parts.isEmpty)
         switch owner {
         case .request(let number): (request, allowance) = (number, 0)
         case .unattended(let unattended):
             (request, allowance, observer) = (nil, unattended.allowance, unattended.observer)
         case .none: (request, allowance) = (nil, 0)
         }
-        self.parts = parts
-        self.context = context
-        cost = parts.reduce(0) { $0 + $1.cost }
         expiry = message.expires.map { context.now + $0 }
         statePosition =
             message.channel.lane == .reliable && message.channel.isForApplication
             ? context.lastChange : .zero
-        wantsReceipt = message.flags.contains(.receipt)
-        messageCount = message.payloads.count
-        options = SendOptions(
-            lane: message.channel.lane,
-            key: message.key,
-            isLatest: message.latest && message.key != 0,
-            reportsOutcome: false
+        (wantsReceipt, messageCount) = (message.flags.contains(.receipt), message.payloads.count)
+        (options.lane, options.key, options.reportsOutcome) = (
+            message.channel.lane, message.key, false
         )
+        options.isLatest = message.latest && message.key != 0
         (unaccepted, unfinished, awaited) = (recipients, recipients, recipients)
         guard recipients == 0 else { return }
         context.allowance += allowance
-        emit { .finished($0, report) }
+        end()
     }
 
-    var isFinished: Bool { unfinished == 0 }
-    var sequences: ClosedRange<UInt64> { parts[0].sequence...parts[parts.count - 1].sequence }
+    /// Prepares a finished send for another message.
+    func reset() {
+        assert(isFinished && parts.isEmpty)
+        while !progress.isEmpty { progress.dropFirst() }
+        (cost, skippedFailures) = (0, 0)
+        if !report.delivered.isEmpty || !report.failures.isEmpty { report = SendReport() }
+    }
 
     /// Tells the observer that the outcome will never be known, and releases it.
     func abandon() {
@@ -99,7 +118,8 @@ final class Send {
         context.events.append(.undelivered(observer: observer, report, messages: 0))
     }
 
-    fileprivate func accept() {
+    fileprivate func accept(_ index: Int) {
+        guard !exchange(&progress[index].isAccepted, with: true) else { return }
         unaccepted -= 1
         if unaccepted == 0 { context.allowance += allowance }
         // The caller of a fast send waits for `finished`, because the transport may still reject it.
@@ -116,39 +136,40 @@ final class Send {
         emit { .continued($0) }
     }
 
-    fileprivate func finish(
-        _ participant: ParticipantID,
-        _ reason: SendFailure?,
-        confirmedParts: Int,
-        wasSkipped: Bool
-    ) {
-        assert(unfinished > 0, "each recipient has one outcome")
+    fileprivate func finish(_ index: Int, _ reason: SendFailure?) {
+        guard !exchange(&progress[index].isFinished, with: true) else { return }
+        accept(index)
         unfinished -= 1
         if let reason {
-            let confirmed: Int = parts.prefix(confirmedParts).reduce(0) { $0 + $1.body.count }
-            let failure = SendReport.Failure(
-                participant: participant,
-                reason: reason,
-                confirmed: confirmed
-            )
-            report.failures.append(failure)
-            if wasSkipped { skippedFailures += 1 }
-            if request != nil || allowance > 0, options.lane == .reliable { notify(failure) }
+            fail(index, reason)
         } else if request != nil {
-            report.delivered.append(participant)
+            report.delivered.append(progress[index].recipient)
         }
-        if !wasSkipped {
+        if !progress[index].isSkipped {
             stopWaiting()
         } else if reason == nil, awaited == 0, unfinished > 0, report.delivered.count == 1 {
             emit { .continued($0) }
         }
-        guard isFinished else { return }
+        if isFinished { end() }
+    }
+
+    private func end() {
         observer = nil
+        while !parts.isEmpty { parts.dropFirst() }
         emit { .finished($0, report) }
     }
 
-    private func notify(_ failure: SendReport.Failure) {
-        let count: Int = messageCount - failure.confirmed
+    private func fail(_ index: Int, _ reason: SendFailure) {
+        let confirmed: Int = (0..<progress[index].confirmed).reduce(0) { $0 + parts[$1].body.count }
+        let failure = SendReport.Failure(
+            participant: progress[index].recipient,
+            reason: reason,
+            confirmed: confirmed
+        )
+        report.failures.append(failure)
+        if progress[index].isSkipped { skippedFailures += 1 }
+        guard request != nil || allowance > 0, options.lane == .reliable else { return }
+        let count: Int = messageCount - confirmed
         context.statistics.undelivered += UInt64(count)
         emit { .failed($0, failure) }
         guard let observer else { return }
@@ -157,51 +178,45 @@ final class Send {
         context.events.append(.undelivered(observer: observer, report, messages: count))
     }
 
+    @inline(__always)
     private func emit(_ event: (RequestID) -> MessagingEvent) {
         if let request { context.events.append(event(request)) }
     }
 }
 
 /// The progress of a send towards one recipient; each transition takes effect once.
-final class Delivery {
+struct Delivery {
     let send: Send
-    let recipient: ParticipantID
-    /// The number of parts that the transport has taken.
-    var transmitted: Int = 0
-    private(set) var isFinished: Bool = false
-    private var confirmed: Int = 0
-    private var isAccepted: Bool = false
-    private var isSkipped: Bool = false
+    private let index: Int
 
     init(_ send: Send, to recipient: ParticipantID) {
-        self.send = send
-        self.recipient = recipient
+        (self.send, index) = (send, send.progress.count)
+        send.progress.append(Send.Progress(recipient: recipient))
     }
 
-    func accept() {
-        guard !isAccepted else { return }
-        isAccepted = true
-        send.accept()
+    var recipient: ParticipantID { send.progress[index].recipient }
+    var isFinished: Bool { send.progress[index].isFinished }
+
+    /// The number of parts that the transport has taken.
+    var transmitted: Int {
+        get { send.progress[index].transmitted }
+        nonmutating set { send.progress[index].transmitted = newValue }
     }
+
+    func accept() { send.accept(index) }
 
     /// Lets the sender continue without this recipient, while the delivery stays queued.
     func skip() {
-        guard !isSkipped, !isFinished else { return }
-        isSkipped = true
+        guard !isFinished, !exchange(&send.progress[index].isSkipped, with: true) else { return }
         accept()
         send.stopWaiting()
     }
 
     func confirmPart() {
-        confirmed += 1
-        assert(confirmed <= transmitted)
-        if confirmed == send.parts.count { finish(nil) }
+        send.progress[index].confirmed += 1
+        assert(send.progress[index].confirmed <= transmitted)
+        if send.progress[index].confirmed == send.parts.count { finish(nil) }
     }
 
-    func finish(_ failure: SendFailure?) {
-        guard !isFinished else { return }
-        isFinished = true
-        accept()
-        send.finish(recipient, failure, confirmedParts: confirmed, wasSkipped: isSkipped)
-    }
+    func finish(_ failure: SendFailure?) { send.finish(index, failure) }
 }

@@ -24,7 +24,16 @@ final class StateProvider {
     private static let keepAliveInterval: Duration = .milliseconds(300)
 
     /// What the local application's state contains: the messages it has read, and its own broadcasts.
-    var consumed: StateCut = StateCut()
+    var consumed: StateCut {
+        get {
+            flushRun()
+            return settled
+        }
+        set { (settled, run) = (newValue, nil) }
+    }
+    private var settled: StateCut = StateCut()
+    /// The latest consecutive broadcasts of this node, which are added to `settled` together.
+    private var run: (route: Outbox.Route, sequences: ClosedRange<UInt64>)?
 
     private let port: SessionPort
     private var jobs: [Job] = []
@@ -73,7 +82,8 @@ final class StateProvider {
 
     /// Forgets the participants that can no longer send.
     func prune() {
-        consumed.retainSenders(where: port.maySend)
+        flushRun()
+        settled.retainSenders(where: port.maySend)
         // order: filtering does not depend on it
         flushed = flushed.filter { port.maySend($0.key) }
     }
@@ -123,5 +133,23 @@ final class StateProvider {
             provide(.absent(.tooLate), at: request.position)
         }
         return true
+    }
+
+    func noteConsumed(_ sequences: ClosedRange<UInt64>, of flow: Flow) {
+        settled.include(flow, sequences)
+    }
+
+    func noteSent(_ sequences: ClosedRange<UInt64>, on route: Outbox.Route) {
+        guard run?.route === route, let known = run?.sequences,
+            known.upperBound &+ 1 == sequences.lowerBound
+        else {
+            flushRun()
+            return run = (route, sequences)
+        }
+        run?.sequences = known.lowerBound...sequences.upperBound
+    }
+
+    private func flushRun() {
+        if let (route, sequences) = run.take() { settled.include(route.flow, sequences) }
     }
 }

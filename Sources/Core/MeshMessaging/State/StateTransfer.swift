@@ -42,8 +42,14 @@ final class StateTransfer {
         return isCommitted
     }
 
+    func covers(_ batch: MessageBatch) -> Bool { covered.covers(batch) }
+
     func noteConsumed(_ sequences: ClosedRange<UInt64>, of flow: Flow) {
-        provider.consumed.include(flow, sequences)
+        provider.noteConsumed(sequences, of: flow)
+    }
+
+    func noteSent(_ sequences: ClosedRange<UInt64>, on route: Outbox.Route) {
+        provider.noteSent(sequences, on: route)
     }
 
     func apply(_ request: StateRequest) {

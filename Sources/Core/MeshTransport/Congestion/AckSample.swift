@@ -38,7 +38,7 @@ struct AckSample: Sendable {
     /// Runs of losses: packets lost whose predecessor was not.
     var lossRuns = 0
     /// The round-trip time, if the acknowledgment gave one.
-    var roundTrip: Duration?
+    var roundTrip: Nanoseconds?
     /// Bytes a second between sending and arrival of the newest packet, if they can be told.
     var rate: Double?
     /// Whether that packet left while the application had nothing more to send.

@@ -111,6 +111,7 @@ struct Drift: Sendable {
     private var lastBusy: Instant
     var now = Instant.zero
 
+    @inline(__always)
     init(packetBytes: Int, share: Double = 1, now: Instant = .zero) {
         packet = Double(packetBytes)
         self.share = share
@@ -136,20 +137,25 @@ struct Drift: Sendable {
     }
 
     /// The window in packets.
+    @inline(__always)
     var packets: Double { max(size / packet, Self.minimumPackets) }
 
     /// The least round-trip time of half a minute.
+    @inline(__always)
     var baseTime: Double { base.value.isFinite ? base.value : smoothed }
 
     /// How long packets wait in the queue, as the least of the last round trip shows it.
+    @inline(__always)
     var queueDelay: Double { recent.value.isFinite ? max(recent.value - baseTime, 0) : 0 }
 
     /// The queueing delay that is aimed at (§5.2).
     ///
     /// It falls with the window, so that equal flows are at rest with equal windows only.
+    @inline(__always)
     var target: Double { target(ofPackets: packets) }
 
     /// The same with a window of so many packets.
+    @inline(__always)
     func target(ofPackets packets: Double) -> Double {
         let root = packets.squareRoot().squareRoot()
         return (0.3 / root * max(baseTime, 0.005) + 0.8 * jitter + packetTime) * share
@@ -158,10 +164,12 @@ struct Drift: Sendable {
     /// How long the link took for a packet at best in the last ten seconds.
     ///
     /// That of now would be long because of a rival, if there is one, who would never be suspected then.
+    @inline(__always)
     var packetTime: Double { longBandwidth.value > 0 ? packet / longBandwidth.value : 0 }
 
     /// Bytes a second to pace at.
-    func rate(smoothed: Duration) -> Double {
+    @inline(__always)
+    func rate(smoothed: Nanoseconds) -> Double {
         let seconds = max(smoothed.inSeconds, 1e-6)
         switch mode {
         case .start: return 2 * Double(window) / seconds
@@ -206,7 +214,7 @@ struct Drift: Sendable {
     }
 
     /// Skips the start on a local path, where round trips are so short that cruising fills it soon enough.
-    mutating func skipStart(ifLocal roundTrip: Duration) {
+    mutating func skipStart(ifLocal roundTrip: Nanoseconds) {
         guard mode == .start, roundTrip.inSeconds < Self.localRoundTrip else { return }
         size = Self.minimumPackets * packet
         leaveStart()
@@ -222,13 +230,14 @@ struct Drift: Sendable {
     }
 
     /// A pause of either process inflates the smoothed round trip for long, but not the recent minimum.
+    @inline(__always)
     var isIdle: Bool { now.seconds(since: lastBusy) > max(1, 4 * min(smoothed, recent.value)) }
 
     /// Forgets the path after an idle period, in which it may have changed (RFC 5681 §4.1).
     private mutating func restart(now: Instant) {
-        var fresh: Drift = Drift(packetBytes: Int(packet), share: share, now: now)
-        (fresh.tag, fresh.lastBusy, fresh.now) = (tag &+ 1, lastBusy, now)
-        self = fresh
+        let (next, busy): (UInt32, Instant) = (tag &+ 1, lastBusy)
+        self = Drift(packetBytes: Int(packet), share: share, now: now)
+        (tag, lastBusy, self.now) = (next, busy, now)
     }
 
     // MARK: Measuring

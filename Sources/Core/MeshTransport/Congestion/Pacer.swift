@@ -15,10 +15,10 @@ struct Pacer: Hashable, Sendable {
     }
 
     /// Lets time pass at `rate` bytes a second; the bucket holds 1 ms of it, 2 packets at least.
-    mutating func refill(rate: Double, packetBytes: Int, base: Duration, now: Instant) {
-        let elapsed = Double((now - filled).wholeNanoseconds) / 1e9
+    mutating func refill(rate: Double, packetBytes: Int, base: Nanoseconds, now: Instant) {
+        let elapsed = now.seconds(since: filled)
         guard elapsed > 0 else { return }
-        let packets = base < .milliseconds(1) ? 16 : 2
+        let packets = base < .millisecond ? 16 : 2
         let depth = max(rate / 1000, Double(packets * packetBytes))
         tokens = min(tokens + elapsed * rate, max(depth, tokens))
         filled = now

@@ -69,11 +69,6 @@ struct HalvedExtreme: Sendable {
 extension Instant {
     /// The seconds from `earlier` to this instant.
     func seconds(since earlier: Instant) -> Double {
-        Double((self - earlier).wholeNanoseconds) / 1e9
+        since(earlier).inSeconds
     }
-}
-
-extension Duration {
-    /// The time in seconds.
-    var inSeconds: Double { Double(wholeNanoseconds) / 1e9 }
 }

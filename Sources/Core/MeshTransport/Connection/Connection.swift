@@ -1,317 +1,394 @@
 package import MeshWire
 
-/// One peer's connection: messages in and contents of packets out, and back.
+/// The connection to one peer: it assembles the plaintext of packets, and dispatches their frames.
 ///
-/// It knows no keys and no addresses. The endpoint hands it opened packets with `receive`, asks
-/// for contents with `build` until that answers `false`, calls ``advance(to:)`` when
-/// ``deadline(now:)`` has come, and drains ``nextEvent()``. A *space* is one handshake: packet
-/// numbers and acknowledgments live in it; everything else outlives it, so that channels go on over
-/// a rekey and resume after an absence (`20-transport.md` §3).
+/// It knows neither keys nor addresses. The endpoint passes opened packets to `receive`, calls `build`
+/// until that returns `false`, calls ``advance(to:)`` at ``deadline(now:)``, and drains ``nextEvent()``.
 ///
-/// What is asked for each packet is `mutating` even where it changes nothing: a connection is large, and a
-/// look at one that may be copied copies it.
-package struct Connection: Sendable {
-    /// How far the connection has come to its end.
-    enum Life: Hashable, Sendable {
-        case open
-        /// CLOSE leaves while the peer still talks: `left` more times, now if `isOwed`.
-        case closing(CloseReason, text: String, left: Int, isOwed: Bool)
-        case closed
-    }
+/// Each handshake has a *space* of packet numbers. Everything else outlives it, so channels continue
+/// across a change of keys and resume after an absence.
+package final class Connection {
+    /// Whether the peer has been silent for a second.
+    package private(set) var isQuiet: Bool = false
+    /// Whether the connection has ended and takes no more sends.
+    package private(set) var isClosed: Bool = false
+    let lanes: Lanes
+    let recovery: LossRecovery<Lanes>
+    /// The packet that ``build(space:number:now:)`` has assembled.
+    let packet: PacketBuilder = PacketBuilder()
+    private(set) var received: (packets: UInt64, bytes: UInt64) = (0, 0)
 
-    struct Control: Sendable {
-        let machine: UInt8
-        let bytes: [UInt8]
-    }
-
-    struct FastAwaited: Sendable {
-        let channel: ChannelNumber
-        /// Fragments the peer has not acknowledged.
-        var left: Int
-    }
-
-    struct LatestTimer: Sendable {
-        let due: Instant
-        let channel: ChannelNumber
-        let key: UInt64
-    }
-
-    /// Machines' datagrams that wait, at most.
-    static let controlMaximum = 64
-    /// Messages with a sequence that the peer may not have delivered, over all channels.
-    static let outstandingMaximum = 32_768
-    /// Packets beyond the window that the fast lane may have in flight; class control gets one.
-    static let reservePackets = 8
-    /// The machine whose datagrams travel alone: the clock (`20-transport.md` §4.1).
-    static let clockMachine: UInt8 = 2
-
-    package let configuration: TransportConfiguration
-    /// Whether the peer's windows may grow; the endpoint says no when the node's memory is used up.
-    package var windowsMayGrow = true
-    /// When the last packet of the peer came.
-    package internal(set) var lastHeard: Instant
-    /// Whether nothing was heard for a second.
-    package internal(set) var isQuiet = false
-    /// The largest datagram the peer takes, by its SETTINGS.
-    package internal(set) var peerDatagramBytes = Limits.datagramFloorBytes
-
-    var life = Life.open
-    /// Bytes of frames that fit into a packet now.
-    var packetBytes = floorBytes
-    var path = PathSearch()
-    var counters = TransportStatistics()
-    var events = Queue<ConnectionEvent>()
-    var nextToken: UInt64 = 0
-
-    // Packets.
-    var spaces: InPlaceArray<PacketSpace> = []
-    /// The space that new data is sealed in.
-    var currentSpace: UInt32?
-    /// The memory of the last ``PacketDraft``'s frames, for the next.
-    var draftFrames: [SentFrame] = []
+    private let configuration: TransportConfiguration
+    private let rate: SendRate
+    private let (quietAfter, keepAlive, acknowledgmentDelay):
+        (Nanoseconds, Nanoseconds, Nanoseconds)
     /// The last acknowledgment that was read or written, kept for its memory.
-    var acknowledgment: AcknowledgmentFrame = AcknowledgmentFrame(ranges: [0...0], delay: 0)
-    var roundTrip = RoundTripEstimator()
-    var meter: LinkMeter = LinkMeter()
-    var congestion: Drift
-    /// The window of the background class, inside the other (§5.5).
-    var background: Drift
-    var backgroundInFlight = 0
-    /// Whether the background waited for a window during the round.
-    var isBackgroundFull = false
-    var pacer: Pacer
-    /// The bytes per second beyond which the path is known to drop packets.
-    var rateLimit: Double = .infinity
-    var redundancy = Redundancy()
-    var pacingDeadline: Instant?
-    var inFlightBytes = 0
-    var deliveredBytes: UInt64 = 0
-    /// When ``deliveredBytes`` grew last, and when the packet left that made it grow.
-    var deliveredAt = Instant.zero
-    var deliveredSentAt = Instant.zero
-    /// Until so much is delivered the samples of the rate are the application's.
-    var applicationLimitedUntil: UInt64 = 0
-    var roundEnds: UInt64 = 0
-    var roundStarted: Instant
-    var roundDelivered: UInt64 = 0
-    var isFull = false
-    var wasFull = false
-    var probeCount = 0
-    var probesAllowed = 0
-    var packetThreshold: UInt64 = 3
-    /// The reordering window in eighths of a round trip, beyond one round trip (RFC 9002 §6.1.2).
-    var reorderEighths = 1
-    var spuriousRound: UInt64 = 0
-    var peerDelay: Duration = .milliseconds(5)
-    var lastSent: Instant
-    var isPingOwed = false
-    /// When the first packet since the last acknowledgment left.
-    var unacknowledgedSince: Instant?
+    private var acknowledgment: AcknowledgmentFrame = AcknowledgmentFrame(ranges: [0...0], delay: 0)
+    private var peerDatagramBytes: Int = Limits.datagramFloorBytes
+    private var sent: (packets: UInt64, bytes: UInt64) = (0, 0)
+    private var (lastHeard, lastSent): (Instant, Instant)
+    private var isPingOwed: Bool = false
 
-    // Out.
-    var outgoing = ChannelTable<OutgoingChannel>()
-    var nextChannel: ChannelNumber = 2
-    var scheduler: ClassScheduler
-    var expiries = ExpiryQueue()
-    var peerChannelWindow = 256 << 10
-    var peerMessageBytes = Limits.messageBytes
-    var sendLimit: UInt64 = 1 << 20
-    var sentBytes: UInt64 = 0
-    var reservedBytes = 0
-    var outstanding = 0
-    var queuedCost = 0
-    /// Whether the connection's bound refused a message.
-    var hasRefused = false
-    var urgent = Queue<UrgentFrame>()
-    /// What stands in ``urgent``; asked for membership only.
-    var urgentWaiting: Set<UrgentFrame> = []
-    var areSettingsAcknowledged = false
-    var endpointFrames: [UInt64: Frame] = [:]
-    var onceFrames = Queue<Frame>()
-    var nextEndpointFrame: UInt64 = 0
-    var controls = Queue<Control>()
-    var fast = FastSender()
-    /// Fast messages whose outcome is wanted, by token; asked by key only.
-    var fastAwaited: [UInt64: FastAwaited] = [:]
-    var latestTimers = Queue<LatestTimer>()
-    var latestGate = Instant(nanoseconds: .min)
-
-    // In.
-    var incoming = ChannelTable<IncomingChannel>()
-    var closedIncoming = NumberRanges()
-    var receiveWindow: ReceiveWindow
-    var heldSlots = 0
-    var fastReassembly = FastReassembly()
-    var heldFast: [ReceivedMessage] = []
-
-    /// A connection without keys; ``adopt(space:resumed:now:)`` comes next.
+    /// Creates a connection without keys; ``adopt(space:resumed:now:)`` comes next.
     ///
-    /// `seed` is for later controllers; nothing here is left to chance yet.
-    package init(configuration: TransportConfiguration, seed: UInt64, now: Instant) {
-        var configuration = configuration
-        // Both sides count on these floors before SETTINGS come.
-        configuration.channelWindowBytes = max(configuration.channelWindowBytes, 256 << 10)
-        configuration.connectionWindowBytes = max(configuration.connectionWindowBytes, 1 << 20)
-        configuration.messageBytes = min(configuration.messageBytes, Limits.messageBytes)
-        self.configuration = configuration
-        lastHeard = now
-        lastSent = now
-        roundStarted = now
-        congestion = Drift(packetBytes: packetBytes, now: now)
-        background = Drift(packetBytes: packetBytes, share: Drift.backgroundShare, now: now)
-        pacer = Pacer(packetBytes: packetBytes, now: now)
-        scheduler = ClassScheduler(packetBytes: packetBytes)
-        receiveWindow = ReceiveWindow(size: configuration.connectionWindowBytes, now: now)
-        for (number, trafficClass) in [(0, TrafficClass.control), (1, .background)] {
-            outgoing.insert(
-                OutgoingChannel(
-                    number: ChannelNumber(number),
-                    name: [],
-                    trafficClass: trafficClass,
-                    limit: UInt64(peerChannelWindow)
-                )
-            )
-            incoming.insert(
-                IncomingChannel(
-                    number: ChannelNumber(number),
-                    isOpen: true,
-                    window: configuration.channelWindowBytes,
-                    now: now
-                )
-            )
-        }
-        urgent.append(.settings)
-        urgentWaiting.insert(.settings)
+    /// Both ends number the messages of each channel from `firstSequence`.
+    package init(configuration: TransportConfiguration, firstSequence: UInt64 = 0, now: Instant) {
+        var limits: TransportConfiguration = configuration
+        // Both ends rely on these windows before SETTINGS arrive.
+        limits.channelWindowBytes = max(limits.channelWindowBytes, 256 << 10)
+        limits.connectionWindowBytes = max(limits.connectionWindowBytes, 1 << 20)
+        limits.messageBytes = min(limits.messageBytes, Limits.messageBytes)
+        self.configuration = limits
+        (quietAfter, keepAlive) = (
+            limits.quietAfter.wholeNanoseconds, limits.keepAlive.wholeNanoseconds
+        )
+        acknowledgmentDelay = limits.acknowledgmentDelay.wholeNanoseconds
+        rate = SendRate(now: now)
+        lanes = Lanes(configuration: limits, firstSequence: firstSequence, rate: rate, now: now)
+        recovery = LossRecovery(rate: rate, observer: lanes)
+        (lastHeard, lastSent) = (now, now)
     }
 
-    /// The figures of the connection, as of the last call.
     package var statistics: TransportStatistics {
-        var figures = counters
-        figures.roundTrip = roundTrip.hasSample ? roundTrip.smoothed : .zero
-        figures.roundTripMinimum = roundTrip.hasSample ? roundTrip.minimum : .zero
-        figures.jitter = roundTrip.hasSample ? roundTrip.variation : .zero
-        figures.recentRoundTrip = meter.roundTrip?.mean ?? figures.roundTrip
-        figures.recentJitter = meter.roundTrip?.jitter ?? figures.jitter
-        // Without acknowledgments, the meter learns nothing.
-        figures.unanswered = unanswered
-        figures.loss = figures.unanswered == nil ? meter.loss : 1
-        figures.pacingRate = congestion.rate(smoothed: roundTrip.smoothed)
-        figures.windowBytes = congestion.window
-        figures.inFlightBytes = inFlightBytes
-        figures.queuedBytes = queuedCost
-        figures.datagramBytes = path.datagramBytes
-        figures.bufferedBytes = Int(clamping: receiveWindow.held)
+        var figures = TransportStatistics()
+        lanes.report(into: &figures)
+        recovery.report(into: &figures)
+        rate.report(into: &figures)
+        (figures.packetsSent, figures.bytesSent) = sent
+        (figures.packetsReceived, figures.bytesReceived) = received
+        // Probes keep leaving while an acknowledgment is overdue, so the last packet tells the time.
+        if let wait = recovery.unacknowledgedSince.map({ max(lastSent, lastHeard) - $0 }),
+            wait > (quietAfter + recovery.roundTrip.smoothed * 2).duration
+        {
+            (figures.unanswered, figures.loss) = (wait, 1)
+        }
         return figures
     }
 
-    /// How long an overdue acknowledgment has been awaited.
-    ///
-    /// Probes keep leaving during the wait, so the last packet tells the time.
-    private var unanswered: Duration? {
-        guard let unacknowledgedSince else { return nil }
-        let wait: Duration = max(lastSent, lastHeard) - unacknowledgedSince
-        return wait > configuration.quietAfter + roundTrip.smoothed * 2 ? wait : nil
+    /// The size of the datagrams that carry messages.
+    package var datagramBytes: Int { rate.datagramBytes }
+
+    var health: PathManager.Health {
+        PathManager.Health(
+            unacknowledgedSince: recovery.unacknowledgedSince,
+            probeTimeout: recovery.probeTimeout
+        )
     }
 
-    /// Sends a PING, unless a packet that asks for an acknowledgment has left since `instant`.
-    package mutating func ping(ifIdleSince instant: Instant) {
-        guard !isQuiet, spaces.allSatisfy({ $0.lastElicitingSent ?? instant <= instant }) else {
-            return
+    /// Sets the bytes per second above which the path is known to drop packets.
+    func limitRate(to limit: Double) { rate.limit = limit }
+
+    /// Takes the oldest event; taking a reliable message returns its credit to the peer.
+    package func nextEvent() -> ConnectionEvent? {
+        lanes.output.events.isMessageNext
+            ? .received(takeMessage()) : lanes.output.events.popEvent()
+    }
+
+    /// Takes the oldest event, which must be a message.
+    @inline(__always)
+    func takeMessage() -> ReceivedMessage {
+        let message: ReceivedMessage = lanes.output.events.removeMessage()
+        if message.lane == .reliable, !isClosed {
+            lanes.receiver.release(message.bytes.count, of: message.channel)
         }
-        isPingOwed = true
+        return message
     }
 
-    /// Whether nothing was heard for the idle time-out: time for a new handshake.
-    package func isIdle(now: Instant) -> Bool { now - lastHeard >= configuration.idleTimeout }
+    var hasEvents: Bool { !lanes.output.events.isEmpty }
 
-    /// Whether the connection takes no more sends.
-    package var isClosed: Bool { life != .open }
-
-    /// Bytes of the datagrams that leave now, but for probes of the path.
-    package var datagramBytes: Int { path.datagramBytes }
-
-    /// Takes the oldest event; the bytes of a reliable message are given back to the peer with it.
-    package mutating func nextEvent() -> ConnectionEvent? {
-        guard let event = events.popFirst() else { return nil }
-        if case .received(let message) = event, message.lane == .reliable {
-            release(message.bytes.count, of: message.channel)
-        }
-        return event
+    /// Ends every unfinished send with `peerLost` and frees everything; the endpoint tells the peer.
+    package func abandon() {
+        isClosed = true
+        lanes.removeAll()
+        recovery.removeSent()
+        rate.clearFlight()
     }
 
-    // MARK: Keys
+    // MARK: Sending
 
-    /// New data is sealed under `space` from now on.
+    /// Opens a channel; throws `.channelLimit` beyond 1,024 channels, or for a name above 320 bytes.
+    package func openChannel(
+        name: [UInt8],
+        class trafficClass: TrafficClass
+    ) throws(SendError) -> ChannelNumber {
+        guard !isClosed else { throw .closed }
+        return try lanes.open(name: name, trafficClass)
+    }
+
+    /// Takes no more messages on a channel; its reliable messages and `latest` values still arrive.
+    package func closeChannel(_ number: ChannelNumber) { lanes.close(number) }
+
+    /// Queues `head` and `message` as one message; several connections can share the second part.
     ///
-    /// `resumed` says that the peer was absent and kept its channels: nothing in flight will be
-    /// acknowledged, and both sides exchange RESUME.
-    package mutating func adopt(space: UInt32, resumed: Bool, now: Instant) {
+    /// Nothing is queued if it throws.
+    package func send(
+        head: ShortBytes = ShortBytes(),
+        _ message: [UInt8],
+        on channel: ChannelNumber,
+        options: SendOptions = .reliable,
+        now: Instant
+    ) throws(SendError) -> SendToken {
+        try lanes.send(head: head, message, on: channel, options: options, now: now)
+    }
+
+    /// Withdraws a message, unless it has ended already.
+    package func cancel(_ token: SendToken) { lanes.cancel(token) }
+
+    /// Queues a datagram for the next packet, without retransmission; returns `false` if it is too large.
+    @discardableResult
+    package func sendControl(machine: ControlProtocol, _ bytes: [UInt8]) -> Bool {
+        !isClosed && lanes.output.frames.send(bytes, machine: machine)
+    }
+
+    /// Queues a frame of the endpoint, which is repeated until the peer acknowledges it.
+    package func sendEndpointFrame(_ frame: Frame) {
+        if !isClosed { lanes.output.frames.send(frame) }
+    }
+
+    /// Sends a PING, unless an ack-eliciting packet has left since `instant`.
+    package func ping(ifIdleSince instant: Instant) {
+        if !isQuiet, recovery.spaces.elements.allSatisfy({ $0.lastElicitingSent <= instant }) {
+            isPingOwed = true
+        }
+    }
+
+    // MARK: Keys and paths
+
+    /// Sends new data in `space` from now on.
+    ///
+    /// `resumed` means that the peer was absent and has kept its channels, so both ends exchange RESUME.
+    package func adopt(space: UInt32, resumed: Bool, now: Instant) {
         if resumed {
-            // The former spaces stay as long as their keys, because late packets are still acknowledged.
             migrate(now: now)
-            enqueue(.resume(from: 0))
+            lanes.output.frames.enqueue(.resume(from: 0))
         }
-        _ = spaceIndex(space)
-        currentSpace = space
-        probeCount = 0
-        heard(now: now)
+        recovery.makeCurrent(open(space))
+        didHearPeer(now: now)
     }
 
-    /// The keys of `space` are gone: what is unacknowledged there is sent again in the current one.
-    package mutating func retire(space: UInt32, now: Instant) {
-        guard let index = spaces.firstIndex(where: { $0.identifier == space }) else { return }
-        let old = spaces.remove(at: index)
-        for place in 0..<old.sent.count {
-            guard let packet = old.sent[place], packet.state == .inFlight else { continue }
-            landed(packet)
-            if packet.isPathProbe { noteVanished(packet, now: now) }
-            for frame in packet.frames { requeue(old.frames[frame]) }
-        }
+    /// Retransmits what is unacknowledged in a space whose keys are gone.
+    package func retire(space: UInt32, now: Instant) {
+        recovery.retire(space, now: now)
     }
 
-    /// The endpoint used `number` of `space` for a packet of its own, which may be acknowledged.
-    package mutating func skip(space: UInt32, number: UInt64) {
-        let index = spaceIndex(space)
-        spaces[index].largestSent = max(spaces[index].largestSent ?? number, number)
+    /// Records a number that the endpoint used for a packet of its own.
+    ///
+    /// A packet that `isOffPath` does not count in the loss figure.
+    package func skip(space: UInt32, number: UInt64, isOffPath: Bool = false) {
+        open(space).use(number)
+        if isOffPath { open(space).exclude(number, isUnsent: false) }
     }
 
     /// Makes it a violation to acknowledge a number that no packet had.
-    package mutating func markUnsent(space: UInt32, number: UInt64) {
-        excludeFromLoss(space: space, number: number)
-        let index: Int = spaceIndex(space)
-        spaces[index].unsent = spaces[index].unsent.suffix(3) + [number]
+    package func markUnsent(space: UInt32, number: UInt64) {
+        open(space).exclude(number, isUnsent: true)
     }
 
-    /// Leaves a skipped packet out of the loss figure, because it went on another path.
-    mutating func excludeFromLoss(space: UInt32, number: UInt64) {
-        let index: Int = spaceIndex(space)
-        _ = spaces[index].acknowledged.insert(number)
-        spaces[index].acknowledged.trim(to: 4 * Frame.acknowledgmentRanges)
-        spaces[index].offPath = spaces[index].offPath.suffix(255) + [number]
+    /// Starts again on a new path.
+    func migrate(now: Instant) {
+        recovery.migrate(now: now)
+        isPingOwed = true
     }
 
-    mutating func knownSpace(_ space: UInt32) -> Int? {
-        spaces.lastIndex { $0.identifier == space }
+    private func open(_ space: UInt32) -> PacketSpace { recovery.open(space, now: lastHeard) }
+
+    // MARK: Packets out
+
+    /// Appends the plaintext of one packet, or returns `false` if nothing may leave now.
+    package func build(
+        space: UInt32,
+        number: UInt64,
+        into buffer: inout [UInt8],
+        now: Instant
+    ) -> Bool {
+        guard build(space: space, number: number, now: now) else { return false }
+        packet.bytes.withBytes { buffer.append(contentsOf: $0) }
+        return true
     }
 
-    /// The place of a space; an unknown one is added.
-    mutating func spaceIndex(_ space: UInt32) -> Int {
-        if let known = knownSpace(space) { return known }
-        // Current, next and previous; more would be a mistake of the endpoint's.
-        if spaces.count > 3, let oldest = spaces.first(where: { $0.identifier != currentSpace }) {
-            retire(space: oldest.identifier, now: lastHeard)
+    /// Assembles ``packet``, which must be sealed with `number`; a former space carries only acknowledgments.
+    func build(space identifier: UInt32, number: UInt64, now: Instant) -> Bool {
+        guard !isClosed, let index = recovery.index(of: identifier) else { return false }
+        let isCurrent: Bool = identifier == recovery.currentSpace
+        guard
+            recovery.spaces[index].incoming.deadline <= now
+                || isCurrent && (lanes.hasWork || isPingOwed || rate.isSearchingPath)
+        else {
+            if isCurrent { rate.beginPacket(hasData: false, now: now) }
+            return false
         }
-        spaces.append(PacketSpace(identifier: space))
-        return spaces.count - 1
+        let space: PacketSpace = recovery.spaces[index]
+        // Repeated probes are small, in case the path has stopped carrying large datagrams.
+        packet.begin(
+            capacity: recovery.timeoutCount < 2 ? rate.packetBytes : PacketBuilder.floorBytes
+        )
+        guard fill(space, isCurrent: isCurrent, now: now) else { return false }
+        packet.pad()
+        sent = (sent.packets + 1, sent.bytes + UInt64(packet.count))
+        lastSent = now
+        recovery.didSend(packet, number: number, in: space, now: now)
+        // A second probe leaves even if there is nothing to retransmit.
+        if packet.isAckEliciting { isPingOwed = recovery.isProbing }
+        return true
     }
 
-    mutating func heard(now: Instant) {
+    private func fill(_ space: PacketSpace, isCurrent: Bool, now: Instant) -> Bool {
+        if isCurrent, lanes.output.frames.writeClock(into: packet) || writePathProbe(now: now) {
+            return true
+        }
+        let hasAcknowledgment: Bool = space.incoming.fill(
+            &acknowledgment,
+            capacity: packet.capacity,
+            withPing: isPingOwed,
+            now: now
+        )
+        if hasAcknowledgment { acknowledgment.encode(into: &packet.bytes) }
+        if isCurrent {
+            if hasAcknowledgment {
+                packet.frames.append(.acknowledgment(largest: acknowledgment.ranges[0].upperBound))
+            }
+            lanes.write(into: packet, recovery: recovery, now: now)
+            if isPingOwed, !packet.isAckEliciting { _ = packet.append(.ping) }
+        }
+        guard packet.hasContent || hasAcknowledgment && space.incoming.deadline <= now else {
+            return false
+        }
+        if hasAcknowledgment { space.incoming.didAcknowledge() }
+        return true
+    }
+
+    /// While the peer is silent, the loss of a probe would say nothing about its size.
+    private func writePathProbe(now: Instant) -> Bool {
+        guard rate.isSearchingPath, recovery.timeoutCount == 0, recovery.roundTrip.hasSample,
+            lanes.areSettingsAcknowledged,
+            let size = rate.takePathProbe(
+                maximum: min(configuration.datagramBytes, peerDatagramBytes),
+                now: now
+            )
+        else { return false }
+        packet.makePathProbe(datagramBytes: size)
+        return true
+    }
+
+    // MARK: Packets in
+
+    /// Takes the plaintext of one packet, and ignores a duplicate.
+    ///
+    /// If it throws, the peer broke the protocol and the caller closes with `protocolError`.
+    package func receive(
+        _ content: RawSpan,
+        space identifier: UInt32,
+        number: UInt64,
+        now: Instant
+    ) throws(ProtocolViolation) {
+        received = (received.packets + 1, received.bytes + UInt64(content.byteCount))
+        didHearPeer(now: now)
+        guard !isClosed else { return }
+        let space: PacketSpace = open(identifier)
+        guard !space.incoming.contains(number) else { return }
+        var (isAckEliciting, isUrgent, isRefused): (Bool, Bool, Bool) = (false, false, false)
+        var reader = ByteReader(content)
+        while reader.remaining > 0, !isClosed {
+            do {
+                let kind: UInt8 = try reader.read()
+                switch kind {
+                case Frame.Kind.padding:
+                    // A path probe is almost all padding.
+                    while content.integer(at: reader.offset) == UInt64.zero { reader.advance(8) }
+                case Frame.Kind.message:
+                    var header = MessageHeader(channel: 0, sequence: 0)
+                    let bytes: RawSpan = try MessageHeader.read(&reader, header: &header)
+                    (isAckEliciting, isUrgent) = (true, isUrgent || header.acknowledgesAtOnce)
+                    try lanes.receive(header, bytes, now: now)
+                case Frame.Kind.fast:
+                    var header = FastHeader(channel: 0, key: 0, sequence: 0)
+                    let bytes: RawSpan = try FastHeader.read(&reader, header: &header)
+                    (isAckEliciting, isUrgent) = (true, isUrgent || header.acknowledgesAtOnce)
+                    if try !lanes.receive(header, bytes, now: now) { isRefused = true }
+                case Frame.Kind.acknowledgment:
+                    try acknowledgment.read(&reader)
+                    try recovery.receive(acknowledgment, in: space, now: now)
+                default:
+                    let frame = try Frame(kind: kind, reading: &reader)
+                    isAckEliciting = isAckEliciting || frame.elicitsAcknowledgment
+                    try receive(frame, in: space, now: now)
+                }
+            } catch let error as WireError {
+                throw .malformed(error)
+            } catch let error as ProtocolViolation {
+                throw error
+            } catch {
+                preconditionFailure("unexpected error: \(error)")
+            }
+        }
+        // Without an acknowledgment, the sender repeats the frames of a refused packet.
+        guard !isRefused, !isClosed else { return }
+        let delay: Nanoseconds = isUrgent ? 0 : acknowledgmentDelay
+        space.incoming.record(number, delay: isAckEliciting ? delay : nil, now: now)
+    }
+
+    private func receive(
+        _ frame: Frame,
+        in space: PacketSpace,
+        now: Instant
+    ) throws(ProtocolViolation) {
+        switch frame {
+        case .acknowledgment(let frame):
+            try recovery.receive(frame, in: space, now: now)
+        case .control(let number, let bytes):
+            guard let machine = ControlProtocol(rawValue: number) else { return }
+            lanes.output.events.append(.control(machine: machine, bytes))
+        case .settings(let settings):
+            for setting in settings { apply(setting) }
+        case .close(let reason, let text):
+            abandon()
+            lanes.output.events.append(.closedByPeer(reason, text: text))
+        case .authentication, .grant, .pathChallenge, .pathResponse, .relay, .addresses:
+            lanes.output.events.append(.endpointFrame(frame))
+        default: try lanes.receive(frame, now: now)
+        }
+    }
+
+    private func apply(_ setting: Setting) {
+        switch setting.identifier {
+        case Setting.Identifier.acknowledgmentDelay:
+            // A peer cannot stretch this end's timers by more than a second.
+            recovery.peerDelay = Int64(min(setting.value, 1_000_000)) * 1000
+        case Setting.Identifier.datagramBytes:
+            let size: Int = Int(min(setting.value, UInt64(Limits.datagramCeilingBytes)))
+            peerDatagramBytes = max(size, Limits.datagramFloorBytes)
+        default: lanes.apply(setting)
+        }
+    }
+
+    private func didHearPeer(now: Instant) {
         lastHeard = max(lastHeard, now)
-        // After an outage of any length the first packet resets the backoff (quic-go#3594).
-        probeCount = 0
-        if isQuiet {
-            isQuiet = false
-            events.append(.heard)
+        recovery.didHearPeer()
+        if exchange(&isQuiet, with: false) { lanes.output.events.append(.heard) }
+    }
+
+    // MARK: Timers
+
+    /// Runs the timers that are due; `build` then sends what they queued.
+    package func advance(to now: Instant) {
+        let hasKeys: Bool = !recovery.spaces.isEmpty
+        if !isQuiet, hasKeys, now.since(lastHeard) >= quietAfter {
+            isQuiet = true
+            if !isClosed { lanes.output.events.append(.quiet) }
         }
+        guard !isClosed else { return }
+        if recovery.advance(to: now) { isPingOwed = true }
+        lanes.advance(to: now)
+        if hasKeys, now.since(lastSent) >= keepAlive { isPingOwed = true }
+    }
+
+    /// Returns when to call ``advance(to:)`` and `build` next, if nothing arrives before.
+    package func deadline(now: Instant) -> Instant? {
+        guard !recovery.spaces.isEmpty else { return nil }
+        guard !isClosed else { return isQuiet ? nil : lastHeard.adding(quietAfter) }
+        var next: Instant = min(rate.deadline, min(recovery.deadline, lanes.deadline(now: now)))
+        if !isQuiet { next = min(next, lastHeard.adding(quietAfter)) }
+        if !isPingOwed { next = min(next, lastSent.adding(keepAlive)) }
+        return next == .never ? nil : next
     }
 }

@@ -20,11 +20,9 @@ package struct SendOptions: Hashable, Sendable {
     package var key: UInt64
     /// Whether the last value of the key must arrive; fast lane, needs a key.
     package var isLatest: Bool
-    /// Whether this `latest` value is the last one of its key, so that it need not stand still first.
-    package var isFinal: Bool
     /// Whether the receiver should answer at once, because somebody waits.
     package var acknowledgesAtOnce: Bool
-    /// Whether an outcome is reported for the token.
+    /// Whether an outcome is reported for the token; reliable lane only.
     package var reportsOutcome: Bool
 
     package init(
@@ -33,7 +31,6 @@ package struct SendOptions: Hashable, Sendable {
         expires: Instant? = nil,
         key: UInt64 = 0,
         isLatest: Bool = false,
-        isFinal: Bool = false,
         acknowledgesAtOnce: Bool = false,
         reportsOutcome: Bool = true
     ) {
@@ -42,7 +39,6 @@ package struct SendOptions: Hashable, Sendable {
         self.expires = expires
         self.key = key
         self.isLatest = isLatest
-        self.isFinal = isFinal
         self.acknowledgesAtOnce = acknowledgesAtOnce
         self.reportsOutcome = reportsOutcome
     }
@@ -68,7 +64,7 @@ package struct SendToken: Hashable, Comparable, Sendable {
 package enum SendOutcome: Hashable, Sendable {
     /// The peer stored all of it.
     case delivered
-    /// Its deadline came first, or a fast message found no room in time or a newer one.
+    /// Its deadline came first.
     case expired
     /// It was called back in time.
     case cancelled
@@ -146,14 +142,12 @@ package struct ReceivedMessage: Hashable, Sendable {
 package enum ConnectionEvent: Hashable, Sendable {
     /// A message arrived; reliable ones once each, in order in their channel.
     case received(ReceivedMessage)
-    /// A datagram of a machine arrived: 1 consensus, 2 clock.
-    case control(machine: UInt8, [UInt8])
+    /// A datagram of a control protocol arrived.
+    case control(machine: ControlProtocol, [UInt8])
     /// A send ended.
     case outcome(SendToken, SendOutcome)
     /// A channel that refused a message has room again.
     case windowOpened(ChannelNumber)
-    /// The peer opened a channel of its own.
-    case channelOpened(ChannelNumber, name: [UInt8], class: TrafficClass)
     /// The peer closed a channel and all of its messages were delivered.
     case channelClosed(ChannelNumber)
     /// Nothing was heard for a second.

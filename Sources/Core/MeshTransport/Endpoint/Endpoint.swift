@@ -1,84 +1,25 @@
 package import MeshCrypto
 package import MeshWire
 
-/// One process's end of every pair: handshakes, keys, admission, and a ``Connection`` a peer.
+/// One process's end of all its connections: handshakes, keys, admission and lanes.
 ///
-/// Datagrams come in by ``receive(_:from:to:now:)`` and leave by ``poll(now:into:)``; what happened is
-/// taken by ``nextEvent()``. Between two polls anything may be called; the owner then polls, sends
-/// the batch and waits for the deadline the poll gave. The endpoint has no clock and no chance of
-/// its own: `now`, keys and seed are handed in, so the same inputs give the same bytes.
+/// Pass datagrams to ``receive(_:from:to:now:)``, and take every ``nextEvent()``. After any calls, run
+/// ``advance(to:)`` and ``poll(now:into:)``, send the batch, and wait for the deadline. Time and randomness
+/// are passed in, so the same inputs give the same bytes.
 ///
-/// One handshake pattern serves three modes, which differ in the pre-shared key alone: *member* (the
-/// room secret), *link* (a link's secret) and *code* (the outcome of CPace). `10-security.md` §4 to
-/// §7 and §9 are its specification; `20-transport.md` §3 tells what outlives a silence.
+/// One Noise pattern serves three modes, which differ only in the pre-shared key: the room's secret for
+/// a member, a link's secret, or the result of CPace for a code.
 package struct Endpoint: ~Copyable {
-    /// Who this process is, in this life of its node.
     package private(set) var process: ProcessID
-    /// What was counted so far.
-    package internal(set) var statistics = EndpointStatistics()
 
-    let configuration: EndpointConfiguration
-    private(set) var node: LocalNode
-    let slab = SecretSlab()
-    var secrets: any SecretSource
-    var chance: SeededGenerator
-    var indices: IndexTable
-    var events: Queue<EndpointEvent> = Queue()
-    var outbox: [(path: NetworkPath, bytes: [UInt8])] = []
-    /// Where packets are opened; kept for its memory.
-    var scratch: [UInt8] = []
+    let context: EndpointContext
+    let table: PeerTable
+    let responder: Responder
+    let dialer: Dialer
+    /// The buffer into which packets are opened.
+    private var plaintext: [UInt8] = []
 
-    // Who may come in.
-    var room: RoomSecret?
-    var roomKeys: ModeKeys?
-    /// The keys of the room's first secret, for members that have missed a rotation.
-    var fallbackKeys: ModeKeys?
-    var roster: Set<NodeID> = []
-    var revoked: Set<NodeID> = []
-    var anyoneWithSecret = true
-    var invites: [Invite] = []
-
-    // Handshakes.
-    var dials: [Dial] = []
-    var nextDial: UInt64 = 1
-    var halfOpen: [HalfOpen] = []
-    var selfAddresses: [SocketAddress] = []
-    /// What typed codes cost so far, the oldest first.
-    var tries: [(code: InviteCode, count: Int)] = []
-
-    // Pairs.
-    /// The peers, sorted by identity.
-    var peerTable: [Peer] = []
-    var nextMemoryCheck: Instant = Instant(nanoseconds: .min)
-    /// Pairs that only say that the room is full.
-    var refused: [PairKeys] = []
-    var closing: [ClosingPair] = []
-    var penalties = Penalties()
-    /// Lives of peers whose connection ended here, which they may not know.
-    var ended: [(peer: NodeID, incarnation: UInt64)] = []
-
-    /// This node's addresses, as its peers are told them.
-    var advertisement: (sequence: UInt64, addresses: [SocketAddress]) = (0, [])
-
-    // What strangers may cost.
-    var amplification: AmplificationLimit = AmplificationLimit()
-    var cookies: CookieJar
-    var sources: SourceBuckets
-    var cookieless: TokenBucket
-    var arithmetic: TokenBucket
-    var arithmeticOfCodes: TokenBucket
-    var retryBudget: SourceBuckets
-
-    /// An endpoint without a room.
-    ///
-    /// - Parameters:
-    ///   - configuration: limits and times.
-    ///   - identity: the key this process signs with.
-    ///   - incarnation: random, new at each start of the process.
-    ///   - secrets: where keys come from: the system, or a seed in the simulator.
-    ///   - hardwareAES: whether this machine has AES in hardware; asked once, outside.
-    ///   - seed: of the chance that needs no secrecy, such as jitter.
-    ///   - now: the present.
+    /// Creates an endpoint without a room; `seed` is for randomness that need not be secret.
     package init(
         configuration: EndpointConfiguration = EndpointConfiguration(),
         identity: Identity,
@@ -88,128 +29,393 @@ package struct Endpoint: ~Copyable {
         seed: UInt64,
         now: Instant
     ) {
-        var secrets = secrets
-        var capabilities: Capabilities = []
-        if hardwareAES, !configuration.prefersChaCha { capabilities.insert(.hardwareAES) }
-        self.configuration = configuration
-        process = ProcessID(
-            nodeID: identity.nodeID,
-            incarnation: incarnation,
-            tag: Hash.processTag(identity.nodeID, incarnation: incarnation)
-        )
-        node = LocalNode(
+        let capabilities: Capabilities =
+            hardwareAES && !configuration.prefersChaCha ? .hardwareAES : []
+        let node = LocalNode(
             identity: identity,
             capabilities: capabilities,
             incarnation: incarnation
         )
-        chance = SeededGenerator(seed: seed).stream("endpoint")
-        indices = IndexTable(rest: configuration.indexRest)
-        cookies = CookieJar(now: now, from: &secrets)
-        let key: (UInt64, UInt64) = (secrets.word(), secrets.word())
-        sources = SourceBuckets(key: key, rate: configuration.sourceRate)
-        func bucket(_ rate: Double) -> TokenBucket {
-            TokenBucket(perSecond: rate, burst: rate, now: now)
-        }
-        cookieless = bucket(configuration.cookielessRate)
-        arithmetic = bucket(configuration.arithmeticRate)
-        arithmeticOfCodes = bucket(
-            configuration.arithmeticRate * configuration.arithmeticShareOfCodes
-        )
-        retryBudget = SourceBuckets(key: key, rate: configuration.retryRate)
-        self.secrets = secrets
+        process = Self.process(identity.nodeID, incarnation)
+        context = EndpointContext(configuration, node: node, secrets: secrets, seed: seed)
+        table = PeerTable(context)
+        dialer = Dialer(context, peers: table)
+        responder = Responder(context, peers: table, dialer: dialer, now: now)
+        table.cancelDial = { [weak dialer] in dialer?.cancel($0, now: $1) }
     }
 
-    /// Goes on as another process of the same identity, which no peer of before knows.
-    ///
-    /// Every connection was closed before; what says so still leaves.
-    package mutating func beginLife(incarnation: UInt64) {
-        node.incarnation = incarnation
-        process = ProcessID(
-            nodeID: nodeID,
-            incarnation: incarnation,
-            tag: Hash.processTag(nodeID, incarnation: incarnation)
-        )
-    }
-
-    /// Who this process is.
     package var nodeID: NodeID { process.nodeID }
+    package var statistics: EndpointStatistics { context.statistics }
+    package var hasEvents: Bool { !context.events.isEmpty }
 
-    /// Whether ``nextEvent()`` has any.
-    package var hasEvents: Bool { !events.isEmpty }
+    /// Takes the oldest event; events wait without a limit, so take all after each datagram or timer.
+    package mutating func nextEvent() -> EndpointEvent? {
+        guard context.events.isMessageNext else { return context.events.popEvent() }
+        let next: PeerMessage = takeMessage()
+        return .connection(next.peer, .received(next.message))
+    }
 
-    /// The oldest event not taken yet; the events of one peer keep their order.
-    ///
-    /// The owner takes all of them after every call that may make some: they wait without a bound
-    /// of their own, since what one datagram can cause is bounded.
-    package mutating func nextEvent() -> EndpointEvent? { events.popFirst() }
+    /// Whether the oldest event is a message on a channel above `channel`.
+    package mutating func isMessageNext(above channel: ChannelNumber) -> Bool {
+        context.events.isMessageNext && context.events.messages[0].message.channel > channel
+    }
 
-    /// Takes the room whose members may dial us and whom we may dial; `nil` for none.
-    ///
-    /// Pairs that are up stay so; open invites burn with their room.
+    /// Takes the oldest event, which must be a message, at less cost than ``nextEvent()``.
+    package mutating func takeMessage() -> PeerMessage { context.events.removeMessage() }
+
+    /// Continues as a new process of the same identity; all connections must be closed.
+    package mutating func beginLife(incarnation: UInt64) {
+        context.node.incarnation = incarnation
+        process = Self.process(nodeID, incarnation)
+    }
+
+    private static func process(_ node: NodeID, _ incarnation: UInt64) -> ProcessID {
+        ProcessID(
+            nodeID: node,
+            incarnation: incarnation,
+            tag: Hash.processTag(node, incarnation: incarnation)
+        )
+    }
+
+    // MARK: Datagrams and timers
+
+    /// Takes a handshake or data datagram; an invalid one is counted in ``statistics`` and not answered.
+    package mutating func receive(
+        _ datagram: RawSpan,
+        from remote: SocketAddress,
+        to local: SocketAddress? = nil,
+        now: Instant
+    ) {
+        let source: NetworkPath = NetworkPath(remote, from: local)
+        context.statistics.received += 1
+        context.statistics.receivedBytes &+= UInt64(datagram.byteCount)
+        context.indices.expire(now: now)
+        switch datagram.first.flatMap(MessageType.init) {
+        case .data: receiveData(datagram, on: source, now: now)
+        case .hello: responder.receiveHello(datagram, from: source, now: now)
+        case .retry: dialer.receiveRetry(datagram, from: source, now: now)
+        case .first: responder.receiveFirst(datagram, from: source, now: now)
+        case .second: dialer.receiveSecond(datagram, from: source, now: now)
+        case .third: responder.receiveThird(datagram, from: source, now: now)
+        case .beacon, .inviteBeacon, .probe, nil: context.statistics.malformed += 1
+        }
+        while remote.relayed == nil, let (bytes, source) = table.router.takeRelayed() {
+            receive(bytes.raw, from: source, now: now)
+        }
+    }
+
+    private mutating func receiveData(_ datagram: RawSpan, on path: NetworkPath, now: Instant) {
+        guard let header = DataHeader(datagram) else { return context.statistics.malformed += 1 }
+        if let keys = context.indices.keys(at: header.receiverIndex) {
+            guard let count = open(datagram, with: keys.box, now: now) else { return }
+            keys.lastOpened = now
+            table.receive(
+                plaintext.raw.extracting(0..<count),
+                header.counter,
+                under: keys,
+                on: path,
+                now: now
+            )
+        } else if case .dial(let dial)? = context.indices[header.receiverIndex],
+            let box = dial.traffic
+        {
+            guard let count = open(datagram, with: box, now: now) else { return }
+            dialer.receiveProof(
+                plaintext.raw.extracting(0..<count),
+                number: header.counter,
+                of: dial,
+                now: now
+            )
+        } else {
+            context.statistics.unknownIndex += 1
+        }
+    }
+
+    private mutating func open(_ datagram: RawSpan, with box: KeyBox, now: Instant) -> Int? {
+        switch box.traffic.opening.open(datagram, into: &plaintext, now: now) {
+        case .packet(let byteCount): return byteCount
+        case .replay: context.statistics.replayedData += 1
+        case .forged: context.statistics.forgedData += 1
+        case .exhausted: context.statistics.exhaustedData += 1
+        }
+        return nil
+    }
+
+    /// Returns the peer whose keys a data packet names, without authenticating the packet.
+    package func sender(of datagram: RawSpan) -> NodeID? {
+        guard let header = DataHeader(datagram),
+            case .keys(let keys)? = context.indices[header.receiverIndex]
+        else { return nil }
+        return keys.peer
+    }
+
+    /// Runs the timers that are due.
+    package mutating func advance(to now: Instant) {
+        context.indices.expire(now: now)
+        if !dialer.isIdle || !responder.isIdle {
+            responder.expireInvitations(now: now)
+            dialer.advance(to: now)
+            responder.advance(to: now)
+        }
+        table.advance(to: now) { dialer.renew($0, now: now) }
+    }
+
+    /// Appends the datagrams that may leave, handshakes first, and returns when ``advance(to:)`` is due.
+    package mutating func poll(now: Instant, into batch: inout DatagramBatch) -> Instant? {
+        let (entries, bytes): (Int, Int) = (batch.entries.count, batch.storage.count)
+        if !context.outbox.isEmpty { flushOutbox(into: &batch, now: now) }
+        table.poll(into: &batch, now: now)
+        if !context.outbox.isEmpty { flushOutbox(into: &batch, now: now) }
+        context.statistics.sent &+= UInt64(batch.entries.count - entries)
+        context.statistics.sentBytes &+= UInt64(batch.storage.count - bytes)
+        let due: Instant? = table.schedule(now: now)
+        return dialer.isIdle && responder.isIdle
+            ? due : earliest(due, earliest(dialer.deadline, responder.deadline))
+    }
+
+    private func flushOutbox(into batch: inout DatagramBatch, now: Instant) {
+        table.router.sealRelayed(now: now)
+        for (path, bytes) in exchange(&context.outbox, with: []) {
+            batch.append(bytes, to: .address(path.remote), from: path.local)
+        }
+    }
+
+    // MARK: Admission
+
+    /// Sets the room whose members may connect; connections stay, and open invitations end.
     package mutating func setRoom(_ secret: RoomSecret?, fallback: RoomSecret? = nil, now: Instant)
     {
-        if fallback == nil || fallbackKeys == nil { fallbackKeys = fallback.map(ModeKeys.member) }
-        if let secret, let room, secret.isEqual(to: room) { return }
-        room = secret
-        roomKeys = secret.map { ModeKeys.member($0) }
+        guard context.admission.setRoom(secret, fallback: fallback) else { return }
         // Without a room no keys are renewed.
-        for peer in peerTable { peer.invalidateTimers() }
+        for peer in table.all { peer.invalidateTimers() }
         closeInvites(now: now)
     }
 
-    /// Keeps the identity and the room's keys out of swap; returns whether all keys are locked.
-    package func lockSecrets() -> Bool {
-        let derived: [Secret?] = [roomKeys, fallbackKeys].flatMap { [$0?.psk, $0?.mac1Key] }
-        let results: [Bool] = (derived + [room?.secret]).compactMap { $0?.lockMemory() }
-        return node.identity.lockMemory() && slab.isLocked && !results.contains(false)
-    }
-
-    /// Says who may come in member mode.
+    /// Sets who may connect as a member; if `isOpen`, everybody with the room's secret.
     ///
-    /// If `isOpen`, every holder of the room secret may. Else a process that proved itself and is not
-    /// in `allowed` is held up to 2 s for a call that adds it, then dropped; a revoked one is told so.
+    /// Any other process is held for two seconds in case a later call adds it. A revoked one is told so.
     package mutating func setRoster(
         _ allowed: Set<NodeID>,
         revoked: Set<NodeID> = [],
         isOpen: Bool,
         now: Instant
     ) {
-        (roster, self.revoked, anyoneWithSecret) = (allowed, revoked, isOpen)
-        releaseHeld(now: now)
+        context.admission.setRoster(allowed, revoked: revoked, isOpen: isOpen)
+        responder.releaseHeld(now: now)
+        dialer.releaseHeld(now: now)
     }
 
-    /// Whether the roster lets this identity in by the room secret.
-    func isAllowed(_ peer: NodeID) -> Bool {
-        anyoneWithSecret || roster.contains(peer) || self.peer(peer)?.isConnected == true
-    }
-}
-
-/// Peers that broke the protocol, and when they may come again (`10-security.md` §11).
-struct Penalties {
-    private struct Entry {
-        let peer: NodeID
-        var count = 0
-        var first: Instant
-        var until: Instant
+    /// Keeps the identity and the room's keys out of swap, and returns whether all keys are locked.
+    package func lockSecrets() -> Bool {
+        [
+            context.admission.lockSecrets(), context.node.identity.lockMemory(),
+            context.slab.isLocked,
+        ].allSatisfy(\.self)
     }
 
-    private var entries: [Entry] = []
+    /// What discovery announces.
+    package var openInvites: [InviteAnnouncement] { responder.invitations.open.map(\.announcement) }
 
-    /// Notes a violation: 1 s without a handshake, 60 s after the third within 60 s.
-    mutating func note(_ peer: NodeID, now: Instant) {
-        let index = entries.firstIndex { $0.peer == peer }
-        var entry =
-            index.map { entries.remove(at: $0) } ?? Entry(peer: peer, first: now, until: now)
-        if now - entry.first > .seconds(60) { (entry.count, entry.first) = (0, now) }
-        entry.count += 1
-        entry.until = now + (entry.count >= 3 ? .seconds(60) : .seconds(1))
-        // As many as a room has members: the oldest is forgiven.
-        if entries.count >= Limits.members { entries.removeFirst() }
-        entries.append(entry)
+    /// The open invitations, with their secrets.
+    package var inviteDetails: [OpenInvite] { responder.invitations.open.map(\.summary) }
+
+    /// Opens an invitation: a code and a link that together admit `uses` guests.
+    package mutating func openInvite(
+        uses: Int = 1,
+        lifetime: Duration? = nil,
+        now: Instant
+    ) throws(InviteError) -> OpenInvite {
+        try responder.updateInvitations(now: now) { invitations in
+            Result { () throws(InviteError) in
+                try invitations.add(uses: uses, lifetime: lifetime, now: now)
+            }
+        }.get()
     }
 
-    /// Whether the peer must wait.
-    func holds(_ peer: NodeID, now: Instant) -> Bool {
-        entries.contains { $0.peer == peer && $0.until > now }
+    /// Ends the invitation in `slot`, or else all, without events.
+    package mutating func closeInvites(slot: UInt8? = nil, now: Instant) {
+        responder.updateInvitations(now: now) { $0.close(slot: slot) }
+    }
+
+    // MARK: Connecting and closing
+
+    /// Starts a handshake, which ends with `connected` or `dialFailed`.
+    ///
+    /// A connected member that was heard recently is not dialed, and there is no event. A second dial of a
+    /// member at one address returns the first. `isLimited` means that only a beacon names the address.
+    @discardableResult
+    package mutating func dial(
+        _ target: DialTarget,
+        isLimited: Bool = false,
+        now: Instant
+    ) -> DialID {
+        dialer.dial(target, isLimited: isLimited, now: now)
+    }
+
+    /// Whether a dial that has not failed got any response.
+    package func isAnswered(_ id: DialID) -> Bool { dialer.isAnswered(id) }
+
+    /// Ends a dial without an event.
+    package mutating func cancelDial(_ dial: DialID, now: Instant) { dialer.cancel(dial, now: now) }
+
+    /// Forgets the tries spent on a code, because a person has typed it again.
+    package mutating func allowTries(of code: InviteCode) { dialer.allowTries(of: code) }
+
+    /// Ends a connection; its open sends end with `peerLost`, and `disconnected` follows.
+    package mutating func close(
+        _ peer: NodeID,
+        reason: CloseReason,
+        text: String = "",
+        now: Instant
+    ) {
+        if let peer = table.peer(peer) { table.close(peer, reason, text: text, now: now) }
+    }
+
+    package mutating func closeAll(reason: CloseReason, text: String = "", now: Instant) {
+        // A relay must still be connected when the last datagrams through it are sealed.
+        for peer in table.all where !peer.isDirect {
+            table.close(peer, reason, text: text, now: now)
+        }
+        table.router.sealRelayed(now: now)
+        for peer in table.all { table.close(peer, reason, text: text, now: now) }
+    }
+
+    // MARK: Paths
+
+    /// Sets the addresses that peers are told; `lost` are the IP addresses that this host no longer has.
+    package mutating func setAddresses(_ own: [SocketAddress], lost: [SocketAddress], now: Instant)
+    {
+        table.router.setAddresses(own, lost: lost, now: now)
+    }
+
+    /// Counts a discovery datagram toward the amplification limit of its source.
+    package mutating func credit(_ byteCount: Int, to source: SocketAddress) {
+        context.amplification.received(byteCount, from: source)
+    }
+
+    /// Records that a beacon of a connected peer came from `address`.
+    package mutating func addCandidate(_ address: SocketAddress, for peer: NodeID, now: Instant) {
+        guard let peer = table.peer(peer), !peer.paths.contains(address) else { return }
+        peer.paths.learn(NetworkPath(address), now: now)
+    }
+
+    /// The address in use for a peer unless it is relayed, followed by those that the peer reported.
+    package func addresses(of peer: NodeID) -> [SocketAddress] {
+        guard let peer = table.peer(peer) else { return [] }
+        return [peer.address].filter { $0.relayed == nil }
+            + peer.paths.advertised.filter { $0 != peer.address }
+    }
+
+    /// The connected peer that is, or else may be, at `address`.
+    package func node(at address: SocketAddress) -> NodeID? {
+        table.all.first { $0.isConnected && $0.address == address }?.nodeID
+            ?? table.all.first { $0.isConnected && $0.paths.contains(address) }?.nodeID
+    }
+
+    /// The peers that this node can relay for, or that can relay for it.
+    package func directPeers(now: Instant) -> [NodeID] { table.router.directPeers(now: now) }
+
+    // MARK: Connected peers
+
+    /// The connected peers, sorted.
+    package var peers: [NodeID] { table.all.filter(\.isConnected).map(\.nodeID) }
+
+    package func incarnation(of peer: NodeID) -> UInt64? { table.connected(peer)?.incarnation }
+    package func address(of peer: NodeID) -> SocketAddress? { table.connected(peer)?.address }
+    package func lastHeard(of peer: NodeID) -> Instant? { table.connected(peer)?.lastHeard }
+    package func suite(of peer: NodeID) -> Suite? {
+        table.connected(peer)?.current?.box.traffic.suite
+    }
+    package func statistics(of peer: NodeID) -> TransportStatistics? {
+        table.connected(peer)?.connection.statistics
+    }
+    package func datagramBytes(to peer: NodeID) -> Int? {
+        table.connected(peer)?.connection.datagramBytes
+    }
+    package func bytesReceived(from peer: NodeID) -> UInt64 {
+        table.connected(peer)?.connection.received.bytes ?? 0
+    }
+
+    /// The kind of a process that has proved itself, even if it is not connected yet.
+    package func kind(of peer: NodeID) -> ProcessKind? {
+        table.peer(peer)?.allKeys.first.map { ProcessKind(incarnation: $0.incarnation) }
+    }
+
+    /// The smoothed round-trip time to the peer plus four deviations, once it is measured.
+    ///
+    /// It is capped by the latest sample, so that it falls as soon as a delay ends.
+    package func roundTripTimeout(to peer: NodeID) -> Duration? {
+        guard let estimate = table.connected(peer)?.connection.recovery.roundTrip,
+            estimate.hasSample
+        else { return nil }
+        return min(estimate.smoothed + estimate.variation * 4, estimate.latest * 4).duration
+    }
+
+    // MARK: Lanes
+
+    package mutating func openChannel(
+        to peer: NodeID,
+        name: [UInt8],
+        class: TrafficClass
+    ) throws(LaneError) -> ChannelNumber {
+        guard let found = table.connected(peer) else { throw .notConnected(peer) }
+        do { return try found.wake().openChannel(name: name, class: `class`) } catch {
+            throw .refused(error)
+        }
+    }
+
+    /// Whether a channel can be closed without losing a message or a `latest` value.
+    package func isSettled(_ channel: ChannelNumber, to peer: NodeID) -> Bool {
+        table.connected(peer)?.connection.lanes.isSettled(channel) ?? true
+    }
+
+    /// Closes a channel after the messages that were sent on it.
+    package mutating func closeChannel(_ channel: ChannelNumber, to peer: NodeID, now: Instant) {
+        table.connected(peer)?.wake().closeChannel(channel)
+    }
+
+    /// Queues `head` and `message` as one message for the next poll; recipients can share the second part.
+    package mutating func send(
+        head: ShortBytes = ShortBytes(),
+        _ message: [UInt8],
+        on channel: ChannelNumber,
+        to peer: NodeID,
+        options: SendOptions = .reliable,
+        now: Instant
+    ) throws(LaneError) -> SendToken {
+        guard let found = table.connected(peer) else { throw .notConnected(peer) }
+        do {
+            return try found.wake().send(
+                head: head,
+                message,
+                on: channel,
+                options: options,
+                now: now
+            )
+        } catch {
+            throw .refused(error)
+        }
+    }
+
+    /// Withdraws a message, unless the peer has all of it.
+    package mutating func cancel(_ token: SendToken, to peer: NodeID, now: Instant) {
+        guard let found = table.connected(peer) else { return }
+        found.wake().cancel(token)
+        table.drain(found, now: now)
+    }
+
+    /// Measures the link to a peer, unless other traffic has done so since `instant`.
+    package mutating func ping(_ peer: NodeID, ifIdleSince instant: Instant) {
+        table.connected(peer)?.wake().ping(ifIdleSince: instant)
+    }
+
+    /// Queues a datagram without retransmission; returns `false` if the peer is not connected or it is too large.
+    @discardableResult
+    package mutating func sendControl(
+        machine: ControlProtocol,
+        _ bytes: [UInt8],
+        to peer: NodeID
+    ) -> Bool {
+        table.connected(peer)?.wake().sendControl(machine: machine, bytes) ?? false
     }
 }

@@ -121,6 +121,12 @@ package enum InviteError: Error, Hashable, Sendable {
     case tooMany(limit: Int)
 }
 
+/// A message and the peer that sent it.
+package struct PeerMessage: Sendable {
+    package let peer: NodeID
+    package var message: ReceivedMessage
+}
+
 /// What an endpoint tells the engine.
 package enum EndpointEvent: Sendable {
     /// A peer proved itself; from now on the lanes to it are open.

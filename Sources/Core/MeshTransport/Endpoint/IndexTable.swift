@@ -19,6 +19,8 @@ struct IndexTable {
     private var owners: [UInt32: Owner] = [:]
     private var resting: [(index: UInt32, until: Instant)] = []
     private let rest: Duration
+    /// The keys that the last packet named.
+    private var recent: (index: UInt32, keys: PairKeys)?
 
     init(rest: Duration) {
         self.rest = rest
@@ -29,6 +31,13 @@ struct IndexTable {
 
     /// What `index` names, if anything.
     subscript(index: UInt32) -> Owner? { owners[index] }
+
+    /// The keys that `index` names, without hashing while one peer is busy.
+    @inline(__always)
+    mutating func keys(at index: UInt32) -> PairKeys? {
+        if recent?.index != index, case .keys(let keys)? = owners[index] { recent = (index, keys) }
+        return recent?.index == index ? recent?.keys : nil
+    }
 
     /// A new random index; it names nothing until ``assign(_:to:)``.
     func unused(from secrets: inout any SecretSource) -> UInt32 {
@@ -42,12 +51,13 @@ struct IndexTable {
 
     /// Makes `index` name `owner`, instead of what it named before.
     mutating func assign(_ index: UInt32, to owner: Owner) {
-        owners[index] = owner
+        (owners[index], recent) = (owner, nil)
     }
 
     /// Makes `index` name nothing, and keeps it from use for a while.
     mutating func release(_ index: UInt32, now: Instant) {
         guard owners.removeValue(forKey: index) != nil else { return }
+        recent = nil
         // Bounded: beyond this many the oldest rests a little shorter.
         if resting.count >= 4096 { resting.removeFirst(1024) }
         resting.append((index, now + rest))

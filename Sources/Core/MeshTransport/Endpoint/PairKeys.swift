@@ -40,41 +40,30 @@ final class PairKeys {
     var refusal: CloseReason?
     /// The dial that the peer's own handshake took the place of, or that led here.
     var dial: DialID?
+    /// The peer that holds the keys; `nil` if it was refused, or has let go of them.
+    var owner: Peer?
+    /// The CLOSE with which the keys answer further packets, after their connection has ended.
+    var farewell: (frame: Frame, path: NetworkPath, repeats: Int)?
 
+    /// Takes over the index of a finished handshake.
     init(
-        box: KeyBox,
-        peer: Authentication,
-        mode: HandshakeMode,
-        role: HandshakeRole,
-        path: NetworkPath,
-        space: UInt32,
-        resend: ResendTimer,
+        _ box: KeyBox,
+        of claim: Authentication,
+        owner: Peer?,
+        as handshake: (role: HandshakeRole, mode: HandshakeMode),
+        on path: NetworkPath,
+        context: EndpointContext,
         now: Instant
     ) {
-        self.box = box
-        self.peer = peer.nodeID
-        incarnation = peer.incarnation
-        self.mode = mode
-        self.role = role
-        self.path = path
-        self.space = space
-        self.resend = resend
-        isConfirmed = role == .initiator
-        established = now
-        lastOpened = now
+        (self.box, self.owner, self.path) = (box, owner, path)
+        (peer, incarnation, space) = (claim.nodeID, claim.incarnation, owner?.takeSpace() ?? 0)
+        (role, mode) = handshake
+        resend = context.resendTimer(now: now)
+        (isConfirmed, established, lastOpened) = (handshake.role == .initiator, now, now)
+        context.indices.assign(index, to: .keys(self))
+        context.statistics.handshakes += 1
     }
 
     /// The index by which the peer names these keys.
     var index: UInt32 { box.traffic.localIndex }
-}
-
-/// Keys of a connection that we closed: they say CLOSE again while the peer still talks.
-struct ClosingPair {
-    let keys: PairKeys
-    let path: NetworkPath
-    let reason: CloseReason
-    let text: String
-    /// How often CLOSE may still leave.
-    var remaining: Int
-    let until: Instant
 }

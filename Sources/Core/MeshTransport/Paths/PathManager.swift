@@ -15,12 +15,12 @@ struct PathManager {
     /// What the connection knows about the current path.
     struct Health {
         let unacknowledgedSince: Instant?
-        let probeTimeout: Duration
+        let probeTimeout: Nanoseconds
     }
 
     private static let learnedLimit: Int = 8
     /// Bounds the wait for a stall, because a dead path cannot correct an outdated round-trip time.
-    private static let stallLimit: Duration = .seconds(4)
+    private static var stallLimit: Nanoseconds { 4 * .second }
     /// How long direct paths are tried alone.
     private static let relayDelay: Duration = .milliseconds(700)
 
@@ -87,7 +87,10 @@ struct PathManager {
         guard let stall = stallTime(health), stall <= now else { return probes }
         if search?.start != stall { search = (stall, 0, now) }
         guard let (_, rounds, next) = search, next <= now else { return probes }
-        let interval: Duration = max(health.probeTimeout, Self.searchInterval(after: rounds))
+        let interval: Duration = max(
+            health.probeTimeout.duration,
+            Self.searchInterval(after: rounds)
+        )
         search = (stall, rounds + 1, now + interval)
         let needsRelay: Bool = now - stall >= Self.relayDelay || current.remote.kind == .relayed
         probes =
@@ -144,11 +147,13 @@ struct PathManager {
         .milliseconds(rounds < 10 ? 100 : rounds < 20 ? 400 : 1000)
     }
 
+    @inline(__always)
     private func stallTime(_ health: Health) -> Instant? {
         brokenAt
             ?? health.unacknowledgedSince.map {
-                max($0, validatedAt) + .milliseconds(100)
-                    + min(health.probeTimeout * 2, Self.stallLimit)
+                max($0, validatedAt).adding(
+                    100 * .millisecond + min(health.probeTimeout * 2, Self.stallLimit)
+                )
             }
     }
 

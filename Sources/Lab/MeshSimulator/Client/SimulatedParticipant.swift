@@ -58,7 +58,7 @@ final class SimulatedParticipant {
         var message = OutboundMessage(
             session: session,
             channel: channel,
-            payloads: zip(numbers, sizes).map { probe($0, padding: $1) }
+            payloads: PayloadList(zip(numbers, sizes).map { probe($0, padding: $1) })
         )
         if !isBroadcast { message.recipients = .only(recipients.map(\.id)) }
         message.flags = draw.pick([[], [], .awaited, .awaited, .receipt])

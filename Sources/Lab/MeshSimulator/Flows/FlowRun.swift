@@ -125,12 +125,10 @@ package struct FlowRun {
         forward = LinkFaults(path, seed: seed, from: "path", to: "receiver")
         backward = LinkFaults(path, seed: seed, from: "receiver", to: "sender")
         let now = Self.start
-        flows = plans.enumerated().map { place, plan in
-            var draws = generator.stream("flow", UInt64(place))
+        flows = plans.map { plan in
             func connection() -> Connection {
-                var connection = Connection(
+                let connection = Connection(
                     configuration: configuration,
-                    seed: draws.next(),
                     now: now
                 )
                 connection.adopt(space: Self.space, resumed: false, now: now)

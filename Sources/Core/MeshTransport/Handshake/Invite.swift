@@ -1,0 +1,41 @@
+internal import MeshCrypto
+internal import MeshWire
+
+/// An own invite: a code, a link, and the guesses that were wrong.
+struct Invite {
+    let code: InviteCode
+    let link: InviteLink
+    /// What handshakes of the code rest on.
+    let codeKeys: ModeKeys
+    /// What handshakes of the link rest on.
+    let linkKeys: ModeKeys
+    let expires: Instant
+    var usesLeft: Int
+    /// Handshakes of the right form whose confirmation was wrong.
+    var guesses = 0
+    /// When the next try is looked at.
+    var nextTry: Instant
+
+    var id: InviteID { codeKeys.invite }
+    var slot: UInt8 { codeKeys.slot }
+
+    /// Whether a handshake's keys are those of the code or of the link.
+    func owns(_ keys: ModeKeys) -> Bool {
+        keys.mode == .code
+            ? keys.invite == id : keys.mode == .link && keys.mac1Key.equals(linkKeys.mac1Key)
+    }
+
+    var summary: OpenInvite {
+        OpenInvite(
+            code: code,
+            link: link,
+            announcement: announcement,
+            expires: expires,
+            usesLeft: usesLeft
+        )
+    }
+
+    var announcement: InviteAnnouncement {
+        InviteAnnouncement(inviteID: id, slot: slot, offersLink: true)
+    }
+}

@@ -1,0 +1,114 @@
+import MeshCrypto
+import MeshWire
+import Testing
+
+@testable import MeshTransport
+
+@Suite("The components of an endpoint")
+struct EndpointComponentTests {
+    private let network = EndpointNetwork()
+    private let source = NetworkPath(SocketAddress(10, 0, 0, 9, port: 9))
+    private let stranger = NodeID(words: (9, 9, 9, 9))
+
+    private func context() -> EndpointContext {
+        let context = network.addNode(UInt8(network.nodes.count + 1)).endpoint.context
+        _ = context.admission.setRoom(EndpointNetwork.room(), fallback: nil)
+        return context
+    }
+
+    @Test("a third violation within a minute bars a peer for a minute")
+    func penalties() {
+        var admission = Admission()
+        for second in [0, 10, 20] {
+            let now = Instant.zero + .seconds(second)
+            #expect(!admission.isPenalized(stranger, now: now))
+            admission.penalize(stranger, now: now)
+        }
+        #expect(admission.isPenalized(stranger, now: .zero + .seconds(79)))
+        #expect(!admission.isPenalized(stranger, now: .zero + .seconds(80)))
+    }
+
+    @Test("a source gets no more replies than its burst")
+    func replies() {
+        let context = context()
+        var handshakeGuard = HandshakeGuard(context, now: .zero)
+        for _ in 0..<100 {
+            handshakeGuard.retry(
+                (1, .zero, [UInt8](repeating: 0, count: 16)),
+                mode: .member,
+                invite: .zero,
+                to: source,
+                now: .zero
+            )
+        }
+        #expect(context.outbox.count == 64)
+        #expect(context.statistics.overBudget == 36)
+    }
+
+    @Test("an invitation ends with its last use, its fifth wrong guess, or its time")
+    func invitations() throws {
+        var invitations = Invitations(context())
+        for _ in 0..<3 { _ = try invitations.add(uses: 2, lifetime: .seconds(5), now: .zero) }
+        let all = invitations.open
+        invitations.use(all[0].linkKeys, by: stranger)
+        for _ in 0..<4 {
+            invitations.countGuess(of: all[1].codeKeys, from: source.remote, now: .zero)
+        }
+        invitations.expire(now: .zero + .seconds(4))
+        #expect(invitations.takeEnded().isEmpty)
+        invitations.use(all[0].codeKeys, by: stranger)
+        invitations.countGuess(of: all[1].codeKeys, from: source.remote, now: .zero)
+        invitations.expire(now: .zero + .seconds(5))
+        #expect(invitations.takeEnded().map(\.slot) == all.map(\.slot))
+        #expect(invitations.deadline == nil)
+    }
+
+    @Test("a dial ends with its timeout, and frees its index")
+    func dialer() {
+        let context = context()
+        let dialer = Dialer(context, peers: PeerTable(context))
+        let id = dialer.dial(
+            .member(address: source.remote, expected: nil),
+            isLimited: false,
+            now: .zero
+        )
+        #expect(
+            dialer.dial(
+                .member(address: source.remote, expected: nil),
+                isLimited: false,
+                now: .zero
+            ) == id
+        )
+        while let deadline = dialer.deadline { dialer.advance(to: deadline) }
+        #expect(context.outbox.count == 5)
+        #expect(context.indices.count == 0)
+        guard case .dialFailed(id, .unreachable)? = context.events.popEvent() else {
+            Issue.record("the dial did not fail")
+            return
+        }
+    }
+
+    @Test("a responder forgets an initiation that goes no further")
+    func responder() throws {
+        let (initiator, context) = (context(), context())
+        let dialer = Dialer(initiator, peers: PeerTable(initiator))
+        _ = dialer.dial(
+            .member(address: source.remote, expected: nil),
+            isLimited: false,
+            now: .zero
+        )
+        let table = PeerTable(context)
+        let responder = Responder(
+            context,
+            peers: table,
+            dialer: Dialer(context, peers: table),
+            now: .zero
+        )
+        let first = initiator.outbox[0].bytes
+        for _ in 0..<2 { responder.receiveFirst(first.raw, from: source, now: .zero) }
+        #expect(responder.halfOpen.count == 1)
+        #expect(context.outbox.count == 2 && context.outbox[0].bytes == context.outbox[1].bytes)
+        responder.advance(to: try #require(responder.deadline))
+        #expect(responder.isIdle && context.indices.count == 0)
+    }
+}
