@@ -111,4 +111,18 @@ struct EndpointComponentTests {
         responder.advance(to: try #require(responder.deadline))
         #expect(responder.isIdle && context.indices.count == 0)
     }
+
+    @Test("a handshake that waits for the roster does not outlive the room", arguments: [0, 1])
+    func heldHandshake(leaver: Int) {
+        let nodes = [1, 2].map { network.addNode($0, room: EndpointNetwork.room()) }
+        nodes[leaver].endpoint.setRoster([], isOpen: false, now: network.now)
+        nodes[0].endpoint.dial(.member(address: nodes[1].address, expected: nil), now: network.now)
+        network.run(for: .milliseconds(200))
+        nodes[leaver].endpoint.closeAll(reason: .leaving, now: network.now)
+        nodes[leaver].endpoint.setRoom(EndpointNetwork.room(0x33), now: network.now)
+        nodes[leaver].endpoint.beginLife(incarnation: 2)
+        nodes[leaver].endpoint.setRoster([], isOpen: true, now: network.now)
+        network.run(for: .seconds(10))
+        #expect(nodes.allSatisfy { $0.connected.isEmpty })
+    }
 }

@@ -271,7 +271,10 @@ package struct Endpoint: ~Copyable {
         if let peer = table.peer(peer) { table.close(peer, reason, text: text, now: now) }
     }
 
+    /// Ends every connection, and without events every handshake, which must not finish in another room.
     package mutating func closeAll(reason: CloseReason, text: String = "", now: Instant) {
+        dialer.cancelAll(now: now)
+        responder.dropAll(now: now)
         // A relay must still be connected when the last datagrams through it are sealed.
         for peer in table.all where !peer.isDirect {
             table.close(peer, reason, text: text, now: now)

@@ -116,6 +116,10 @@ final class Dialer {
         if let dial = dials.first(where: { $0.id == id }) { drop(dial, now: now) }
     }
 
+    func cancelAll(now: Instant) {
+        for dial in dials { drop(dial, now: now) }
+    }
+
     func advance(to now: Instant) {
         for dial in dials {
             if case .held(_, let until) = dial.phase {

@@ -41,6 +41,10 @@ final class Responder {
 
     func expireInvitations(now: Instant) { updateInvitations(now: now) { $0.expire(now: now) } }
 
+    func dropAll(now: Instant) {
+        for entry in halfOpen { drop(entry, now: now) }
+    }
+
     func advance(to now: Instant) {
         for entry in halfOpen
         where min(
