@@ -151,6 +151,8 @@ enum Layers {
     static let unsafeFiles: Set<String> = [
         "Sources/Core/MeshWire/RawBytes.swift",
         "Sources/Core/MeshWire/InPlaceArray.swift",
+        "Sources/Core/MeshWire/Ring.swift",
+        "Sources/Core/MeshWire/ByteSink.swift",
         "Sources/Core/MeshWire/Queue.swift",
         "Sources/API/Huddle/Streams/Wakeup.swift",
         "Sources/API/Huddle/Streams/TaskID.swift",

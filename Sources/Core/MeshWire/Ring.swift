@@ -141,5 +141,3 @@
         return unsafe address(index)
     }
 }
-
-extension Ring: @unchecked Sendable where Element: Sendable {}

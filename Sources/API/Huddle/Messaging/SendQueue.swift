@@ -56,10 +56,17 @@ struct Submission: Sendable {
     }
 }
 
+/// Submissions on their way to another thread.
+///
+/// It is sendable because they are, and because a ring has only one owner.
+private struct Handover: ~Copyable, @unchecked Sendable {
+    var submissions: Ring<Submission> = Ring()
+}
+
 /// Carries sends from any thread to the node's thread, in order, merging consecutive similar ones.
 final class SendQueue: Sendable {
     private struct State: ~Copyable {
-        var submissions: Ring<Submission> = Ring()
+        var queued: Handover = Handover()
         /// The sessions with a local participant.
         var open: [SessionKey] = []
         var advance: Int = 0
@@ -86,13 +93,13 @@ final class SendQueue: Sendable {
     func post(_ submission: Submission) {
         let isQueued: Bool = enqueue { state in
             guard state.open.contains(submission.session) else { return false }
-            let last: Int = state.submissions.count - 1
+            let last: Int = state.queued.submissions.count - 1
             if last >= 0, submission.task == nil,
-                state.submissions[last].merge(submission.message, hasCompletion: true)
+                state.queued.submissions[last].merge(submission.message, hasCompletion: true)
             {
-                state.submissions[last].completions += submission.completions
+                state.queued.submissions[last].completions += submission.completions
             } else {
-                state.submissions.append(submission)
+                state.queued.submissions.append(submission)
             }
             return true
         }
@@ -127,11 +134,11 @@ final class SendQueue: Sendable {
             else {
                 return false
             }
-            let last: Int = state.submissions.count - 1
-            if last >= 0, state.submissions[last].merge(message(), hasCompletion: false) {
-                state.submissions[last].advance += cost
+            let last: Int = state.queued.submissions.count - 1
+            if last >= 0, state.queued.submissions[last].merge(message(), hasCompletion: false) {
+                state.queued.submissions[last].advance += cost
             } else if state.advance + cost + perBatch <= Self.allowance {
-                state.submissions.append(
+                state.queued.submissions.append(
                     Submission(
                         message: message(),
                         membership: session.membership,
@@ -150,8 +157,11 @@ final class SendQueue: Sendable {
     /// Moves the queued sends to an empty ring, whose memory takes the next ones.
     func take(into taken: inout Ring<Submission>) {
         assert(taken.isEmpty)
-        var spare: Ring<Submission>? = exchange(&taken, with: Ring())
-        taken = state.withLock { exchange(&$0.submissions, with: spare.take() ?? Ring()) }
+        var spare: Handover? = Handover(submissions: exchange(&taken, with: Ring()))
+        var full: Handover = state.withLock {
+            exchange(&$0.queued, with: spare.take() ?? Handover())
+        }
+        swap(&taken, &full.submissions)
     }
 
     func refund(_ cost: Int) {
@@ -174,7 +184,7 @@ final class SendQueue: Sendable {
                 error = .queueFull
             } else {
                 state.reservations[channel] = used + submission.reservation
-                state.submissions.append(submission)
+                state.queued.submissions.append(submission)
             }
             return error == nil
         }
@@ -208,7 +218,7 @@ final class SendQueue: Sendable {
     @inline(__always)
     private func enqueue(_ append: (inout State) -> Bool) -> Bool {
         let (wasEmpty, isQueued): (Bool, Bool) = state.withLock {
-            ($0.submissions.isEmpty, append(&$0))
+            ($0.queued.submissions.isEmpty, append(&$0))
         }
         if wasEmpty, isQueued { loop.wake() }
         return isQueued

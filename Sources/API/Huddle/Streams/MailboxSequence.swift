@@ -82,25 +82,4 @@ final class Iteration<Element: Sendable> {
     }
 
     deinit { source.endIteration() }
-
-    /// Waits for an element, after `pop` has found none.
-    @inlinable
-    @inline(__always)
-    func wait(isolation: isolated (any Actor)?) async -> Element? {
-        while await withTaskCancellationHandler(
-            operation: {
-                unsafe await withUnsafeContinuation(isolation: isolation) { unsafe suspend($0) }
-            },
-            onCancel: interrupt,
-            isolation: isolation
-        ) {
-            if let element = source.pop() { return element }
-        }
-        return nil
-    }
-
-    @usableFromInline
-    func suspend(_ continuation: UnsafeContinuation<Bool, Never>) {
-        source.suspend(unsafe Wakeup(continuation))
-    }
 }

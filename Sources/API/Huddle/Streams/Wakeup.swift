@@ -12,3 +12,26 @@
 
     func resume(returning shouldRetry: Bool) { unsafe continuation.resume(returning: shouldRetry) }
 }
+
+extension Iteration {
+    /// Waits for an element, after `pop` has found none.
+    @inlinable
+    @inline(__always)
+    func wait(isolation: isolated (any Actor)?) async -> Element? {
+        while await withTaskCancellationHandler(
+            operation: {
+                unsafe await withUnsafeContinuation(isolation: isolation) { unsafe suspend($0) }
+            },
+            onCancel: interrupt,
+            isolation: isolation
+        ) {
+            if let element = source.pop() { return element }
+        }
+        return nil
+    }
+
+    @usableFromInline
+    func suspend(_ continuation: UnsafeContinuation<Bool, Never>) {
+        source.suspend(unsafe Wakeup(continuation))
+    }
+}

@@ -83,7 +83,7 @@ final class Outbox {
             return nil
         }
         let route: Route = route(of: message, from: source)
-        let (targets, absent): ([Target], [ParticipantID]?) = targets(
+        let (receivers, absent): ([Target], [ParticipantID]?) = targets(
             of: message.recipients,
             on: route,
             in: message.session
@@ -95,7 +95,7 @@ final class Outbox {
             let floor: Int = Limits.datagramFloorBytes
             let sizes: [Int] =
                 message.channel.lane == .fast
-                ? [] : targets.map { datagramBytes($0.stream.process.nodeID) ?? floor }
+                ? [] : receivers.map { datagramBytes($0.stream.process.nodeID) ?? floor }
             for body in MessageBody.gather(
                 message.payloads.array,
                 upTo: (sizes.min() ?? floor) - Self.overhead
@@ -103,9 +103,9 @@ final class Outbox {
                 append(body, of: message, to: send, on: route)
             }
         }
-        send.begin(message, for: owner, recipients: targets.count + (absent?.count ?? 0))
+        send.begin(message, for: owner, recipients: receivers.count + (absent?.count ?? 0))
         if let absent { for id in absent { Delivery(send, to: id).finish(.notActive) } }
-        for (stream, isAway) in targets {
+        for (stream, isAway) in receivers {
             stream.enqueue(Delivery(send, to: stream.header.target), isAway: isAway)
             schedule(stream)
         }
