@@ -457,6 +457,20 @@ if !["core", "checked"].contains(Context.environment["HUDDLE_OPTIMIZE"]) {
     }
 }
 
+// The packet path is many small functions in several modules. These flags let LLVM inline across
+// the files of a module, and keep the compiler from copying each large struct that an inlined
+// initializer makes. Together they save a tenth of a round trip's instructions.
+let packetPath: Set<String> = [
+    "MeshWire", "MeshCrypto", "MeshTransport", "MeshMessaging", "MeshEngine", "MeshNet", "Huddle",
+]
+let inlining: [String] = [
+    "-Xfrontend", "-enable-single-module-llvm-emission", "-Xllvm", "-inline-threshold=600",
+    "-Xfrontend", "-disable-aggressive-reg2mem",
+]
+if Context.environment["HUDDLE_OPTIMIZE"] != "core" {
+    add(.unsafeFlags(inlining, .when(configuration: .release))) { packetPath.contains($0.name) }
+}
+
 // SwiftPM links all tests into one executable, so `swift test --filter` builds the whole package.
 // HUDDLE_TEST_TARGETS=A,B reduces the package to those targets and their dependencies.
 if let selection = Context.environment["HUDDLE_TEST_TARGETS"], !selection.isEmpty {

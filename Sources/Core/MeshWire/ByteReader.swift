@@ -46,20 +46,26 @@ package struct ByteReader: ~Escapable {
     @inline(__always)
     @_lifetime(self: copy self)
     package mutating func readVariable() throws(WireError) -> UInt64 {
-        guard let first: UInt8 = bytes.integer(at: offset), first < 64 else {
-            return try readLongVariable()
+        if let first: UInt8 = bytes.integer(at: offset), first < 64 {
+            advance(1)
+            return UInt64(first)
         }
-        advance(1)
-        return UInt64(first)
+        if let pair: UInt16 = bytes.integer(at: offset), pair.byteSwapped &- 0x4040 < 0x3fc0 {
+            advance(2)
+            return UInt64(pair.byteSwapped & 0x3fff)
+        }
+        return try readLongVariable()
     }
 
     @usableFromInline
     @_lifetime(self: copy self)
     mutating func readLongVariable() throws(WireError) -> UInt64 {
         let start = offset
-        if let pair: UInt16 = bytes.integer(at: start), 0x4040..<0x8000 ~= pair.byteSwapped {
-            advance(2)
-            return UInt64(pair.byteSwapped & 0x3fff)
+        if let word: UInt32 = bytes.integer(at: start),
+            word.byteSwapped &- 0x8000_4000 < 0x3fff_c000
+        {
+            advance(4)
+            return UInt64(word.byteSwapped & 0x3fff_ffff)
         }
         guard let first: UInt8 = bytes.integer(at: start) else { throw .truncated(at: start) }
         let (word, least): (UInt64?, UInt64) =

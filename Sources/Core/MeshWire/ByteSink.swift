@@ -47,6 +47,10 @@ extension Array<UInt8>: ByteSink {}
     @inline(__always)
     package mutating func append(variable value: UInt64) {
         guard value >= 64 else { return append(UInt8(truncatingIfNeeded: value)) }
+        guard value >= 1 << 14 else {
+            let pair: UInt16 = UInt16(truncatingIfNeeded: value) | 0x4000
+            return unsafe claim(2).storeBytes(of: pair.bigEndian, as: UInt16.self)
+        }
         let size: Int = VariableInteger.byteCount(value)
         let word: UInt64 = value &<< (64 &- 8 &* size) | UInt64(size.trailingZeroBitCount) &<< 62
         unsafe claim(size).storeBytes(of: word.bigEndian, as: UInt64.self)
