@@ -387,8 +387,9 @@ package struct Endpoint: ~Copyable {
         now: Instant
     ) throws(LaneError) -> SendToken {
         guard let found = table.connected(peer) else { throw .notConnected(peer) }
+        if options.lane == .fast || options.expires != nil { found.wake() }
         do {
-            return try found.wake().send(
+            return try found.wakeForTraffic().send(
                 head: head,
                 message,
                 on: channel,

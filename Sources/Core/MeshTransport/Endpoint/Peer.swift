@@ -18,7 +18,7 @@ final class Peer {
     private(set) var connection: Connection { didSet { wake() } }
     var paths: PathManager { didSet { wake() } }
     /// When the last authenticated packet arrived.
-    var lastHeard: Instant { didSet { wake() } }
+    var lastHeard: Instant { didSet { wakeForTraffic() } }
     /// Whether `connected` was reported.
     var isConnected: Bool = false { didSet { invalidateTimers() } }
     /// Whether the peer may still hold a connection that has ended here; its packets are ignored
@@ -37,6 +37,8 @@ final class Peer {
     var isRecent: Bool = false
     /// When the peer has work next; any change makes that now.
     private(set) var due: Instant = .distantPast
+    /// When its timers need to run next; unlike ``due``, traffic leaves it as it is.
+    private(set) var timersDue: Instant = .distantPast
     /// The keys that carry data.
     private(set) var current: PairKeys? { didSet { invalidateTimers() } }
     /// The keys before those, which open packets and seal acknowledgments.
@@ -79,6 +81,14 @@ final class Peer {
     @inline(__always)
     @discardableResult
     func wake() -> Connection {
+        timersDue = .distantPast
+        return wakeForTraffic()
+    }
+
+    /// The same for a packet or a message that starts no timer which is due at once.
+    @inline(__always)
+    @discardableResult
+    func wakeForTraffic() -> Connection {
         due = .distantPast
         if !isRecent { context.othersDue = .distantPast }
         return connection
@@ -242,7 +252,7 @@ final class Peer {
             next = min(next, lanes <= now ? now + Self.stuckInterval : lanes)
             next = min(next, paths.deadline(connection.health) ?? .never)
         }
-        due = next
+        (due, timersDue) = (next, next)
     }
 
     private func nextMaintenance(now: Instant) -> Instant {

@@ -142,7 +142,7 @@ final class PeerTable {
         }
         guard !peer.isGated || passesGate(content, peer: peer, now: now) else { return }
         do {
-            try peer.wake().receive(content, space: keys.space, number: number, now: now)
+            try peer.wakeForTraffic().receive(content, space: keys.space, number: number, now: now)
             drain(peer, on: path, now: now)
         } catch {
             drain(peer, now: now)
@@ -229,6 +229,7 @@ final class PeerTable {
     func advance(to now: Instant, renew: (Peer) -> Void) {
         while let first = closing.first, first.until <= now { dropOldestClosing(now: now) }
         list.forEachDue(at: now) { peer in
+            guard peer.timersDue <= now else { return }
             if peer.needsMaintenance(at: now) {
                 guard maintain(peer, now: now) else { return }
                 if peer.maintainKeys(now: now) { renew(peer) }
