@@ -43,6 +43,7 @@ final class Outbox {
     private static let checkInterval: Duration = .milliseconds(250)
     /// The bytes of a datagram that are not available to a batch.
     private static let overhead: Int = Limits.sealOverheadBytes + Envelope.maximumBytes + 88
+    private static let longRowBytes: Int = 8 << 10
 
     init(_ context: Context) { self.context = context }
 
@@ -92,14 +93,8 @@ final class Outbox {
         if message.payloads.count == 1 {
             append(MessageBody(bytes: message.payloads[0]), of: message, to: send, on: route)
         } else {
-            let floor: Int = Limits.datagramFloorBytes
-            let sizes: [Int] =
-                message.channel.lane == .fast
-                ? [] : receivers.map { datagramBytes($0.stream.process.nodeID) ?? floor }
-            for body in MessageBody.gather(
-                message.payloads.array,
-                upTo: (sizes.min() ?? floor) - Self.overhead
-            ) {
+            let limit: Int = rowBytes(for: message, to: receivers, datagramBytes: datagramBytes)
+            for body in MessageBody.gather(message.payloads.array, upTo: limit) {
                 append(body, of: message, to: send, on: route)
             }
         }
@@ -234,6 +229,19 @@ final class Outbox {
         }
         for stream in starved { schedule(stream) }
         context.reclaimDeadline = starved.isEmpty ? nil : context.now + Self.reclaimInterval
+    }
+
+    /// Returns the largest row: one datagram, unless a reliable send is so long that few wait for any one row.
+    private func rowBytes(
+        for message: borrowing OutboundMessage,
+        to receivers: [Target],
+        datagramBytes: (NodeID) -> Int?
+    ) -> Int {
+        let floor: Int = Limits.datagramFloorBytes
+        guard message.channel.lane == .reliable else { return floor - Self.overhead }
+        let sizes: [Int] = receivers.map { datagramBytes($0.stream.process.nodeID) ?? floor }
+        let isLong: Bool = message.payloads.byteCount >= 2 * Self.longRowBytes
+        return max((sizes.min() ?? floor) - Self.overhead, isLong ? Self.longRowBytes : 0)
     }
 
     private func takeSend() -> Send {

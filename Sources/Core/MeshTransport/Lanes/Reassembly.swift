@@ -41,8 +41,8 @@ struct Reassembly: Sendable {
     private mutating func append(_ span: RawSpan) {
         let count = bytes.count + span.byteCount
         if bytes.capacity < count {
-            // Room for the whole once a quarter came: a claim costs at most four times its bytes.
-            bytes.reserveCapacity(count * 4 >= total ? total : min(count * 4, total / 4))
+            // The sender's claim of a total reserves at most eight times the bytes that arrived.
+            bytes.reserveCapacity(count * 8 >= total ? total : min(count * 8, total / 8))
         }
         bytes.append(contentsOf: span)
     }
