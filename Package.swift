@@ -82,6 +82,7 @@ let package = Package(
             providers: [.apt(["libsodium-dev"])]
         ),
         .target(name: "CLinux", path: "Sources/System/CLinux"),
+        .target(name: "CConcurrency", path: "Sources/System/CConcurrency"),
         // Without `pkgConfig`, which would warn library users about packages that only the CLI needs.
         .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
         .systemLibrary(name: "CMicrohttpd", path: "Sources/System/CMicrohttpd"),
@@ -139,7 +140,7 @@ let package = Package(
         layer(
             "API/Huddle",
             [
-                "MeshMessaging",
+                "CConcurrency", "MeshMessaging",
                 "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshTransport",
                 "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MeshCrypto",
                 "MeshTimeline", "MeshWire", "MessageCoding",
@@ -232,7 +233,6 @@ let package = Package(
         ),
 
         // Several participants in one process, for the tests of those who use the package.
-        .target(name: "CConcurrency", path: "Sources/System/CConcurrency"),
         layer(
             "API/HuddleTesting",
             ["CConcurrency", "Huddle", "MeshNet", "MeshFaults", "MeshCrypto", "MeshWire"]

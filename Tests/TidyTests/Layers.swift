@@ -53,7 +53,7 @@ enum Layers {
         "Huddle": [
             "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshCrypto", "MeshTransport",
             "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MessageCoding",
-            "MeshMessaging", "MeshTimeline", "MeshWire",
+            "MeshMessaging", "MeshTimeline", "MeshWire", "CConcurrency",
         ],
         "HuddleConsole": ["Huddle", "MeshWire"],
         "HuddleMeasurement": [
@@ -135,7 +135,10 @@ enum Layers {
 
     /// The files that may import a C library where their module's rule is one file, not all.
     static let wrappers: [String: Set<String>] = [
-        "CConcurrency": ["Sources/API/HuddleTesting/GlobalJobs.swift"],
+        "CConcurrency": [
+            "Sources/API/HuddleTesting/GlobalJobs.swift", "Sources/API/Huddle/Streams/Wakeup.swift",
+            "Sources/API/Huddle/Messaging/SharedReadQueue.swift",
+        ],
         "CSodium": [
             "Sources/Core/MeshCrypto/Sodium.swift", "Sources/Core/MeshCrypto/SecretBytes.swift",
         ],
@@ -155,6 +158,7 @@ enum Layers {
         "Sources/Core/MeshWire/ByteSink.swift",
         "Sources/Core/MeshWire/Queue.swift",
         "Sources/API/Huddle/Streams/Wakeup.swift",
+        "Sources/API/Huddle/Messaging/Node+DirectPost.swift",
         "Sources/API/Huddle/Streams/TaskID.swift",
         "Sources/Core/MeshCrypto/SecretBytes.swift",
         "Sources/Core/MeshCrypto/Sodium.swift",

@@ -17,7 +17,7 @@ public struct Message: Hashable, Sendable {
     /// The participant that sent it.
     public let from: ParticipantID
     /// The application's channel.
-    public let channel: String
+    public var channel: String { origin.channel }
     /// How it travelled.
     public let mode: DeliveryMode
     /// The stream inside an unreliable channel of which only the newest counts; 0 for none.
@@ -31,7 +31,7 @@ public struct Message: Hashable, Sendable {
 
     init(at index: Int, of batch: MessageBatch, from sender: Sender) {
         origin = sender
-        (from, channel, mode) = (sender.id, sender.channel, sender.mode)
+        (from, mode) = (sender.id, sender.mode)
         key = batch.key
         payload = batch.payload(at: index)
     }
@@ -49,7 +49,9 @@ final class Sender: Hashable, Sendable {
         mode = flow.channel.lane == .reliable ? .reliable : .unreliable
     }
 
-    static func == (left: Sender, right: Sender) -> Bool { left.participant == right.participant }
+    static func == (left: Sender, right: Sender) -> Bool {
+        left.participant == right.participant && left.channel == right.channel
+    }
 
     func hash(into hasher: inout Hasher) { hasher.combine(participant) }
 }

@@ -49,8 +49,9 @@ package struct Payloads: RandomAccessCollection, Sendable {
                     Swift.min(reader.remaining / (count + 1) + 1, MessageBody.rowLimit)
                 )
             }
+            let first: Int32 = Int32(reader.offset)
             _ = try reader.readSpan(count)
-            found.append(Int32(reader.offset - count)..<Int32(reader.offset))
+            found.append(first..<Int32(reader.offset))
         } while reader.remaining > 0
         (ranges, endIndex) = (found, found.count)
     }

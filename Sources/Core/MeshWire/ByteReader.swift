@@ -16,7 +16,7 @@ package struct ByteReader: ~Escapable {
 
     /// The number of bytes not read yet.
     @inlinable
-    package var remaining: Int { bytes.byteCount - offset }
+    package var remaining: Int { bytes.byteCount &- offset }
 
     /// Reads a little-endian integer, the order of every fixed-width field.
     @inlinable

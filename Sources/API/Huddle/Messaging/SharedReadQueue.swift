@@ -1,3 +1,4 @@
+import CConcurrency
 import MeshMessaging
 import MeshNet
 import MeshWire
@@ -39,11 +40,19 @@ final class SharedReadQueue: @unchecked Sendable {
         var needsPoll: Bool = false
         let value: Value = lock.withLock { _ in
             let value: Value = body(queue)
-            if !isScheduled, queue.needsPoll { (isScheduled, needsPoll) = (true, true) }
+            needsPoll = claimPoll()
             return value
         }
         if needsPoll { scheduler?.schedule(self) }
         return value
+    }
+
+    /// Returns whether the caller, which holds the lock, has to schedule a poll.
+    @inline(__always)
+    private func claimPoll() -> Bool {
+        guard !isScheduled, queue.needsPoll else { return false }
+        isScheduled = true
+        return true
     }
 
     private func takeWaiter() -> (reader: Wakeup, isLast: Bool)? {
@@ -70,8 +79,9 @@ final class SharedReadQueue: @unchecked Sendable {
     private final class Subscription: ElementSource, @unchecked Sendable {
         private let shared: SharedReadQueue
         private let reader: ReadQueue.Reader
-        /// The batch that the reader took from last, if it has more messages.
-        private var current: (batch: MessageBatch, sender: Sender)?
+        /// The batch that the reader took from last, and its sender, if it has more messages.
+        private var batch: MessageBatch?
+        private var sender: Sender?
 
         init(_ shared: SharedReadQueue, _ reader: ReadQueue.Reader) {
             self.shared = shared
@@ -81,21 +91,35 @@ final class SharedReadQueue: @unchecked Sendable {
         deinit { shared.update { [reader] in $0.unsubscribe(reader) } }
 
         func pop() -> Message? {
-            // A cancelled reader must leave its messages to the reader that replaces it.
-            guard !Task.isCancelled else { return nil }
-            var next: (batch: MessageBatch, sender: Sender)?
-            var index: Int = 0
-            shared.read { queue in
-                if let position = reader.takeFromSameBatch() {
-                    return (next, index) = (current, position)
+            var message: Message?
+            var needsPoll: Bool = false
+            shared.lock.withLock { _ in
+                // A cancelled reader must leave its messages to the reader that replaces it.
+                if let batch, !concurrency_is_cancelled(), let index = reader.takeFromSameBatch() {
+                    message = sender.map { Message(at: index, of: batch, from: $0) }
+                } else {
+                    message = takeFromNextBatch()
+                    needsPoll = shared.claimPoll()
                 }
-                queue.consume(reader)
-                guard let slice = queue.take(for: reader, limit: 1) else { return current = nil }
-                (next, index) = ((slice.batch, slice.sender), slice.indices.lowerBound)
-                current = slice.batch.count > 1 ? next : nil
             }
-            guard let next else { return nil }
-            return Message(at: index, of: next.batch, from: next.sender)
+            if needsPoll { shared.scheduler?.schedule(shared) }
+            return message
+        }
+
+        @inline(never)
+        private func takeFromNextBatch() -> Message? {
+            shared.queue.consume(reader)
+            guard reader.hasMessages else {
+                (batch, sender) = (nil, nil)
+                return nil
+            }
+            guard !concurrency_is_cancelled(), let slice = shared.queue.take(for: reader, limit: 1)
+            else {
+                return nil
+            }
+            let origin: Sender = slice.sender
+            if slice.batch.count > 1 { (batch, sender) = (slice.batch, origin) }
+            return Message(at: slice.indices.lowerBound, of: slice.batch, from: origin)
         }
 
         func popRest() -> [Message] {
@@ -116,7 +140,7 @@ final class SharedReadQueue: @unchecked Sendable {
 
         func suspend(_ continuation: Wakeup) {
             let answer: Bool? = shared.lock.withLock { _ in
-                if Task.isCancelled { return false }
+                if concurrency_is_cancelled() { return false }
                 if reader.hasMessages { return true }
                 if shared.queue.isFinished { return false }
                 shared.waiters.append((reader, continuation))

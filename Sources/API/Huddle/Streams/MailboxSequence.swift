@@ -1,16 +1,21 @@
+/// A queue on which a consumer can wait.
+@usableFromInline
+protocol Suspending: AnyObject, Sendable {
+    /// Resumes with `true` when `pop` is worth retrying, and with `false` at the end or if cancelled.
+    func suspend(_ continuation: Wakeup)
+    /// Resumes the suspended consumers.
+    func interrupt()
+}
+
 /// The consumer's end of a queue.
 @usableFromInline
-protocol ElementSource<Element>: AnyObject, Sendable {
+protocol ElementSource<Element>: Suspending {
     associatedtype Element: Sendable
 
     /// Returns the next element without waiting; the previous one counts as consumed.
     func pop() -> Element?
     /// Returns more of the available elements, to go with the one just popped.
     func popRest() -> [Element]
-    /// Resumes with `true` when `pop` is worth retrying, and with `false` at the end or if cancelled.
-    func suspend(_ continuation: Wakeup)
-    /// Resumes the suspended consumers.
-    func interrupt()
     /// Counts the elements already returned as consumed.
     func endIteration()
 }
@@ -48,17 +53,20 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
         @inlinable
         @inline(__always)
         public mutating func next() async -> Element? {
-            // This spares a caller that need not wait two executor switches.
-            if let element = iteration.source.pop() { return element }
-            return await iteration.wait(isolation: #isolation)
+            repeat {
+                if let element = iteration.source.pop() { return element }
+            } while await iteration.waiter.wait()
+            return nil
         }
 
         /// Returns the next element or `nil`, without leaving the caller's isolation.
         @inlinable
         @inline(__always)
         public mutating func next(isolation: isolated (any Actor)?) async -> Element? {
-            if let element = iteration.source.pop() { return element }
-            return await iteration.wait(isolation: isolation)
+            repeat {
+                if let element = iteration.source.pop() { return element }
+            } while await iteration.waiter.wait()
+            return nil
         }
 
         /// Returns at least one element, or `nil` at the end or when the task is cancelled.
@@ -75,10 +83,10 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
 @usableFromInline
 final class Iteration<Element: Sendable> {
     @usableFromInline let source: any ElementSource<Element>
-    @usableFromInline let interrupt: @Sendable () -> Void
+    @usableFromInline let waiter: Waiter
 
     init(_ source: any ElementSource<Element>) {
-        (self.source, interrupt) = (source, { source.interrupt() })
+        (self.source, waiter) = (source, Waiter(source))
     }
 
     deinit { source.endIteration() }

@@ -55,7 +55,7 @@ final class Topic {
     func remove(_ reader: ReadQueue.Reader) { readers.removeAll { $0 === reader } }
 
     func hasMessages(for reader: ReadQueue.Reader) -> Bool {
-        !entries.isEmpty && entries[entries.count - 1].end > reader.position
+        !entries.isEmpty && entries[entries.count &- 1].end > reader.position
     }
 
     func take(for reader: ReadQueue.Reader, limit: Int) -> ReadQueue.Slice? {
@@ -87,9 +87,10 @@ final class Topic {
     /// Removes the batches that all readers have finished.
     func trim(into report: inout ReadReport) {
         while !entries.isEmpty, entries[0].end <= consumed {
-            let entry: Entry = entries.removeFirst()
-            cost -= entry.batch.cost
-            if entry.holdsCredit { report.append(Release(entry.batch, isRead: true)) }
+            let release: Release = Release(entries[0].batch, isRead: true)
+            cost -= release.cost
+            if entries[0].holdsCredit { report.append(release) }
+            entries.dropFirst()
         }
     }
 
