@@ -34,6 +34,7 @@ extension Node {
         }
         timers = [deadline, due, rescan, readers, timeouts]
         turnHandler = loop.addTurnHandler(loop.handler(for: self) { $0.endTurn() })
+        loop.setExpressHandler(loop.handler(for: self) { $0.sendFromCaller() })
         if host != nil {
             announceAddresses(lost: [])
             rescanInterfaces()
@@ -80,6 +81,10 @@ extension Node {
             take(batch.bytes(of: datagram), on: path, isDiscovery: isDiscovery, now: now)
         }
         // Readers on this thread answer within the turn, and those of others begin sooner.
+        while outlets.events.isEmpty, let batch = engine.takeBatch(now: now) {
+            registry[batch.session].receive(batch, on: self)
+            loop.spoke()
+        }
         engine.hear(now: now, into: &outlets.events)
         deliverEvents()
     }
@@ -126,14 +131,26 @@ extension Node {
         if isDirty { loop.arm(timers[0], at: loop.turnInstant) }
     }
 
+    /// Sends the queued messages on a sender's thread, and leaves the resulting events to the node's.
+    private func sendFromCaller() {
+        guard !timers.isEmpty else { return }
+        takeSends()
+        transmit()
+        guard !outlets.events.isEmpty else { return }
+        isDirty = true
+        loop.wake()
+    }
+
     private func drain() {
-        isDirty = false
-        let now = loop.turnInstant
-        let deadline = engine.poll(now: now, into: &outlets)
-        if !outlets.batch.isEmpty {
-            send(&outlets.batch, now: now)
-        }
+        transmit()
         deliverEvents()
+    }
+
+    private func transmit() {
+        isDirty = false
+        let now: Instant = loop.turnInstant
+        let deadline: Instant? = engine.poll(now: now, into: &outlets)
+        if !outlets.batch.isEmpty { send(&outlets.batch, now: now) }
         sends.refund(engine.messaging.takeAllowance())
         loop.arm(timers[0], at: deadline)
         if let delayed = socket.deadline { loop.arm(timers[1], at: delayed) }
@@ -152,11 +169,7 @@ extension Node {
 
     private func deliverEvents() {
         guard !outlets.events.isEmpty else { return }
-        if outlets.events.count == 1, case .messaging(.received(let batch)) = outlets.events[0] {
-            registry[batch.session].receive(batch, on: self)
-        } else {
-            deliver(outlets.events)
-        }
+        deliver(outlets.events)
         outlets.events.clear()
         loop.spoke()
     }

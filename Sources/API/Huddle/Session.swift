@@ -1,4 +1,5 @@
 import MeshMessaging
+import MeshNet
 import MeshEngine
 import MeshSession
 import MeshTransport
@@ -156,6 +157,18 @@ public final class Session: Identifiable, Sendable {
         _ priority: MessagePriority
     ) -> Bool {
         guard channel.utf8.count <= Channel.nameLimit else { return false }
+        if node.loop.isInTurn, let allowance = node.sends.bypass(bytes: payload.count, in: key) {
+            var message: OutboundMessage = message(
+                PayloadList(single: payload),
+                channel,
+                recipients,
+                .accepted,
+                deadline,
+                priority
+            )
+            Node.postFromJob(node, &message, key, allowance)
+            return true
+        }
         return node.sends.postInAdvance((payload.count, 1), on: .reliable, in: key) {
             message(
                 PayloadList(single: payload),
@@ -177,12 +190,15 @@ public final class Session: Identifiable, Sendable {
         _ deadline: Duration?,
         _ priority: MessagePriority
     ) -> OutboundMessage {
-        var message = OutboundMessage(session: id, channel: Channel(channel), payloads: payloads)
-        (message.recipients, message.expires, message.priority) = (
-            recipients.inner, deadline, priority.inner
+        OutboundMessage(
+            session: id,
+            channel: Channel(channel),
+            payloads: payloads,
+            recipients: recipients.inner,
+            priority: priority.inner,
+            flags: confirm == .accepted ? .plain : confirm == .delivered ? .awaited : .receipt,
+            expires: deadline
         )
-        if confirm != .accepted { message.flags = confirm == .delivered ? .awaited : .receipt }
-        return message
     }
 
     /// Sends messages on the reliable lane, as if one after the other.

@@ -27,6 +27,8 @@ final class SimulatedLoop: LoopBackend {
     }
 
     var isCurrent: Bool { core.isCurrent }
+    /// All simulated loops share a thread, which therefore does not tell whose turn it is.
+    var isInTurn: Bool { false }
     var turnInstant: Instant { core.now }
     var now: Instant { core.now }
 
@@ -76,6 +78,10 @@ final class SimulatedLoop: LoopBackend {
     func enqueue(_ job: LoopJob) {
         core.add(.job(job, self))
     }
+
+    // Waking a simulated loop takes no time, so nobody borrows it.
+    func setExpressHandler(_ handler: @escaping @Sendable () -> Void) {}
+    func expedite() { wake() }
 
     func wake() {
         core.add(.call { self.core.touch(self) })

@@ -133,6 +133,14 @@ package struct Engine: ~Copyable {
         messaging.post(&message, unattended, endpoint: &endpoint, now: now)
     }
 
+    /// Takes the next messages for the application, unless another event has to precede them.
+    ///
+    /// It is a shortcut before ``hear(now:into:)``, which would pass them through its list.
+    package mutating func takeBatch(now: Instant) -> MessageBatch? {
+        receiveMessages(now: now)
+        return events.isEmpty ? messaging.takeBatch() : nil
+    }
+
     /// Ends step 3: what the inputs so far tell the application, before anything is built or sent.
     ///
     /// What answers on the driver's own thread so gets its answers into the packets of this turn.

@@ -7,6 +7,8 @@ package struct Envelope: Hashable, Sendable {
 
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
+        /// No flag; unlike `[]`, it costs other modules no generic call.
+        package static let plain: Flags = Flags(rawValue: 0)
         /// The body holds several length-prefixed messages.
         package static let multiple: Flags = Flags(rawValue: 1)
         /// The sender is waiting, so the acknowledgment must not be delayed.

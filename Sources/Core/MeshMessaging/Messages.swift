@@ -18,11 +18,11 @@ package struct OutboundMessage: Sendable {
     package var session: SessionID
     package var channel: Channel
     package var payloads: PayloadList
-    package var recipients: Recipients = .all
-    package var priority: Priority = .normal
+    package var recipients: Recipients
+    package var priority: Priority
     package var topic: UInt64 = 0
     /// `awaited` and `receipt`, as the caller needs them.
-    package var flags: Envelope.Flags = []
+    package var flags: Envelope.Flags
     /// The time after which the send fails for the recipients that have not confirmed it.
     package var expires: Duration?
     /// On the fast lane, a message supersedes older ones with the same nonzero key.
@@ -30,10 +30,22 @@ package struct OutboundMessage: Sendable {
     /// Whether the final value of `key` is retransmitted until it arrives.
     package var latest: Bool = false
 
-    package init(session: SessionID, channel: Channel, payloads: PayloadList) {
+    package init(
+        session: SessionID,
+        channel: Channel,
+        payloads: PayloadList,
+        recipients: Recipients = .all,
+        priority: Priority = .normal,
+        flags: Envelope.Flags = .plain,
+        expires: Duration? = nil
+    ) {
         self.session = session
         self.channel = channel
         self.payloads = payloads
+        self.recipients = recipients
+        self.priority = priority
+        self.flags = flags
+        self.expires = expires
     }
 
     func flow(from source: ParticipantID) -> Flow {

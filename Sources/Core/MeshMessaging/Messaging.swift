@@ -75,6 +75,14 @@ package final class Messaging {
     /// Takes the oldest event, of which there must be one.
     package func takeEvent() -> MessagingEvent { context.events.removeFirst() }
 
+    /// Takes the oldest event if it is `received`.
+    package func takeBatch() -> MessageBatch? {
+        guard hasEvents, case .received = context.events[0],
+            case .received(let batch) = context.events.removeFirst()
+        else { return nil }
+        return batch
+    }
+
     /// The longest round-trip timeout to a peer, which the engine keeps current.
     package var roundTrip: Duration {
         get { context.roundTrip }

@@ -19,7 +19,7 @@ extension EventLoop {
     /// Wraps `body` as a handler of this loop; `actor` must have the loop as its executor, and is held weakly.
     ///
     /// The cast is that of `assumeIsolated`, made once instead of with two checks and an allocation per call.
-    /// It is safe because the loop calls its handlers on its own thread only.
+    /// It is safe because only the thread that has the loop calls its handlers.
     package func handler<Owner: Actor>(
         for actor: Owner,
         _ body: @escaping @Sendable (isolated Owner) -> Void

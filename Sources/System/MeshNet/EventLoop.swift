@@ -48,6 +48,9 @@ package final class EventLoop: Sendable {
     /// Whether the caller is on the loop's thread.
     package var isCurrent: Bool { core.isCurrent }
 
+    /// Whether the caller runs within a turn, whose end is still to come; never true in a simulation.
+    package var isInTurn: Bool { core.isInTurn }
+
     /// The clock as read at the start of this turn, or since; only on the loop's thread.
     package var turnInstant: Instant {
         precondition(isCurrent, "the turn's clock belongs to the loop's thread")
@@ -79,6 +82,16 @@ package final class EventLoop: Sendable {
     package func wake() {
         core.wake()
     }
+
+    /// Sets the part of a turn that ``expedite()`` may run on another thread; it must not call the application.
+    package func setExpressHandler(_ handler: @escaping @Sendable () -> Void) {
+        core.setExpressHandler(handler)
+    }
+
+    /// Calls the express handler at once if the loop sleeps, and otherwise does the same as ``wake()``.
+    ///
+    /// The caller's thread stands in for the loop's until the handler returns, which saves waking it.
+    package func expedite() { core.expedite() }
 
     /// Runs `body` on the loop's thread, after the closures that were passed before it.
     package func execute(_ body: @escaping @Sendable () -> Void) { core.enqueue(.closure(body)) }

@@ -6,6 +6,8 @@ package import MeshWire
 package protocol LoopBackend: AnyObject, Sendable {
     /// Whether the caller is where the loop's handlers and jobs run.
     var isCurrent: Bool { get }
+    /// Whether the caller runs within a turn of this very loop.
+    var isInTurn: Bool { get }
     /// The clock as read at the start of this turn.
     var turnInstant: Instant { get }
     /// Moves the turn's clock on to an instant that was read since.
@@ -22,6 +24,10 @@ package protocol LoopBackend: AnyObject, Sendable {
     func enqueue(_ job: LoopJob)
     /// Sees to it that a turn ends after this call.
     func wake()
+    /// Sets what ``expedite()`` may call on another thread.
+    func setExpressHandler(_ handler: @escaping @Sendable () -> Void)
+    /// Calls the express handler, or else does the same as ``wake()``.
+    func expedite()
     func register(
         _ descriptor: Int32,
         readable: Bool,

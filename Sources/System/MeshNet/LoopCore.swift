@@ -31,7 +31,8 @@ final class LoopCore: LoopBackend {
         var nextTimer: Instant = .distantFuture
         var lastToken: UInt64 = 1
         var runner: JobRunner?
-        var isWaiting = false
+        var ownership: LoopOwnership = LoopOwnership()
+        var expressHandler: (@Sendable () -> Void)?
         var isEnding = false
         /// When the alarm rings; zero once it has.
         var armed = Instant.distantFuture
@@ -46,6 +47,8 @@ final class LoopCore: LoopBackend {
     private let wakeup: Descriptor
     private let alarm: Descriptor
     private let state = Mutex(State())
+    /// Held by a thread that has borrowed the loop, so that the loop's own can wait for it.
+    private let loan: Mutex<Void> = Mutex(())
     private let turnHandlers = TurnHandlers()
     private let thread = Atomic<UInt>(0)
     private let turnClock = Atomic<Int64>(0)
@@ -72,6 +75,8 @@ final class LoopCore: LoopBackend {
     }
 
     var isCurrent: Bool { thread.load(ordering: .relaxed) == currentThread() }
+
+    var isInTurn: Bool { isCurrent }
 
     var turnInstant: Instant { Instant(nanoseconds: turnClock.load(ordering: .relaxed)) }
 
@@ -108,10 +113,7 @@ final class LoopCore: LoopBackend {
             } catch {
                 preconditionFailure("the event loop failed to wait for events: \(error)")
             }
-            let nextTimer: Instant = state.withLock { state in
-                state.isWaiting = false
-                return min(state.nextTimer, state.armed)
-            }
+            let nextTimer: Instant = beginTurn()
             // 2. Read the clock once.
             let now = SystemClock.now()
             turnClock.store(now.nanoseconds, ordering: .relaxed)
@@ -138,26 +140,36 @@ final class LoopCore: LoopBackend {
         return try waitForEvents(epoll.number, into: &events, timeout: timeout)
     }
 
+    /// Waits for a borrower, if there is one, and returns when the first timer is due.
+    private func beginTurn() -> Instant {
+        while true {
+            let nextTimer: Instant? = state.withLock {
+                $0.ownership.beginTurn() ? min($0.nextTimer, $0.armed) : nil
+            }
+            if let nextTimer { return nextTimer }
+            loan.withLock { _ in }
+        }
+    }
+
     /// The timeout of the next wait in milliseconds, or `nil` if the thread shall end.
     private func prepareToWait() -> Int32? {
-        let (timeout, alarmAt) = state.withLock { state -> (Int32?, Instant?) in
-            guard state.jobs.isEmpty, !state.isTurnWanted else { return (0, nil) }
-            guard !state.isEnding else { return (nil, nil) }
-            state.isWaiting = true
-            let next = state.nextTimer
-            // To wake too early now and then costs less than to set the alarm in each turn.
-            guard next < state.armed || state.armed == .zero else { return (-1, nil) }
-            state.armed = next
-            return (-1, next)
-        }
-        if let deadline = alarmAt {
-            // Zero disarms the timer, so a deadline in the past becomes the first nanosecond.
-            linux_timer_arm(
-                alarm.number,
-                deadline == .distantFuture ? 0 : max(1, deadline.nanoseconds)
-            )
-        }
-        return timeout
+        state.withLock { sleep(&$0) ? -1 : $0.jobs.isEmpty && !$0.isTurnWanted ? nil : 0 }
+    }
+
+    /// Sets the alarm and returns `true`, unless the thread has something to do.
+    @inline(__always)
+    private func sleep(_ state: inout State) -> Bool {
+        guard state.jobs.isEmpty, !state.isTurnWanted, !state.isEnding else { return false }
+        state.ownership.sleep()
+        // To wake too early now and then costs less than to set the alarm in each turn.
+        guard state.nextTimer < state.armed || state.armed == .zero else { return true }
+        state.armed = state.nextTimer
+        // Zero disarms the timer, so a deadline in the past becomes the first nanosecond.
+        linux_timer_arm(
+            alarm.number,
+            state.armed == .distantFuture ? 0 : max(1, state.armed.nanoseconds)
+        )
+        return true
     }
 
     private func handle(_ event: linux_event) {
@@ -207,7 +219,7 @@ final class LoopCore: LoopBackend {
             }
             guard !jobs.isEmpty, let runner else { return }
             for job in jobs { runner.run(job) }
-            jobs.removeAll(keepingCapacity: jobs.count <= 1024)
+            if jobs.count <= 1024 { jobs.clear() } else { jobs = [] }
         }
     }
 
@@ -221,12 +233,43 @@ final class LoopCore: LoopBackend {
         wake { $0.isTurnWanted = true }
     }
 
+    func setExpressHandler(_ handler: @escaping @Sendable () -> Void) {
+        // A thread that polls is as quick without help.
+        if busyPolling == .zero { state.withLock { $0.expressHandler = handler } }
+    }
+
+    func expedite() {
+        // Unless the loop sleeps, the caller may be its own thread or the borrower.
+        let mayBorrow: Bool = state.withLock { state in
+            guard !state.ownership.isSleeping else { return true }
+            state.isTurnWanted = true
+            return false
+        }
+        if mayBorrow, !loan.withLock({ _ in borrow() }) { wake() }
+    }
+
+    /// Calls the express handler on this thread if the loop can be borrowed, and returns whether it could.
+    private func borrow() -> Bool {
+        let now: Instant = SystemClock.now()
+        let handler: (@Sendable () -> Void)? = state.withLock {
+            $0.expressHandler != nil && $0.ownership.borrow(now: now) ? $0.expressHandler : nil
+        }
+        guard let handler else { return false }
+        let owner: UInt = thread.exchange(currentThread(), ordering: .relaxed)
+        advance(to: now)
+        handler()
+        thread.store(owner, ordering: .relaxed)
+        let end: Instant = SystemClock.now()
+        let mustSignal: Bool = state.withLock { $0.ownership.giveBack(now: end) && !sleep(&$0) }
+        if mustSignal { linux_eventfd_signal(wakeup.number) }
+        return true
+    }
+
     /// Changes the state and wakes the thread, with one signal however many changes there are.
     private func wake(_ change: (inout State) -> Void) {
         let mustSignal = state.withLock { state -> Bool in
             change(&state)
-            defer { state.isWaiting = false }
-            return state.isWaiting
+            return state.ownership.requestTurn()
         }
         if mustSignal { linux_eventfd_signal(wakeup.number) }
     }
@@ -311,6 +354,7 @@ final class LoopCore: LoopBackend {
             defer {
                 state.watches = [:]
                 state.timers = []
+                state.expressHandler = nil
             }
             return (state.watches, state.timers)
         }

@@ -70,6 +70,8 @@ final class SendQueue: Sendable {
         /// The sessions with a local participant.
         var open: [SessionKey] = []
         var advance: Int = 0
+        /// Whether a send has bypassed the queue since the node last emptied it.
+        var wasBypassed: Bool = false
         var reservations: [PostedChannel: Int] = [:]
     }
 
@@ -84,6 +86,11 @@ final class SendQueue: Sendable {
     /// The cost of the messages whose senders may continue before the engine has accepted them.
     private static let allowance: Int = 2 << 20
 
+    /// What a reliable message costs besides its bytes.
+    private static let reliableCost: Int = 1024
+    /// The most bytes that a sender encrypts and sends on its own thread.
+    private static let expressLimit: Int = 4096
+
     private let state: Mutex<State> = Mutex(State())
     private let loop: EventLoop
 
@@ -91,7 +98,7 @@ final class SendQueue: Sendable {
 
     /// Queues a send that somebody is waiting for, or fails it if there is no local participant.
     func post(_ submission: Submission) {
-        let isQueued: Bool = enqueue { state in
+        let isQueued: Bool = enqueue(bytes: submission.message.payloads.byteCount) { state in
             guard state.open.contains(submission.session) else { return false }
             let last: Int = state.queued.submissions.count - 1
             if last >= 0, submission.task == nil,
@@ -126,9 +133,9 @@ final class SendQueue: Sendable {
     ) -> Bool {
         // The fast lane drops what it cannot send at once: its allowance is 1,024 messages in 256 batches.
         let (perByte, perMessage, perBatch): (Int, Int, Int) =
-            lane == .fast ? (12, 2048, 6144) : (1, 1024, 0)
+            lane == .fast ? (12, 2048, 6144) : (1, Self.reliableCost, 0)
         let cost: Int = perByte * size.bytes + perMessage * size.messages
-        return enqueue { state in
+        return enqueue(bytes: size.bytes) { state in
             guard state.open.contains(session),
                 state.advance + cost <= Self.allowance
             else {
@@ -154,12 +161,27 @@ final class SendQueue: Sendable {
         }
     }
 
+    /// Returns the allowance for a reliable send that the node's own thread may pass straight to the engine.
+    ///
+    /// Only the first send of a turn may, because the queue merges the following ones.
+    func bypass(bytes: Int, in session: SessionKey) -> Int? {
+        let cost: Int = bytes + Self.reliableCost
+        return state.withLock { state in
+            guard !state.wasBypassed, state.queued.submissions.isEmpty,
+                state.advance + cost <= Self.allowance, state.open.contains(session)
+            else { return nil }
+            (state.advance, state.wasBypassed) = (state.advance + cost, true)
+            return cost
+        }
+    }
+
     /// Moves the queued sends to an empty ring, whose memory takes the next ones.
     func take(into taken: inout Ring<Submission>) {
         assert(taken.isEmpty)
         var spare: Handover? = Handover(submissions: exchange(&taken, with: Ring()))
         var full: Handover = state.withLock {
-            exchange(&$0.queued, with: spare.take() ?? Handover())
+            $0.wasBypassed = false
+            return exchange(&$0.queued, with: spare.take() ?? Handover())
         }
         swap(&taken, &full.submissions)
     }
@@ -176,7 +198,7 @@ final class SendQueue: Sendable {
         submission.reservation = message.payloads.byteCount + 256 * message.payloads.count
         let channel = PostedChannel(session: submission.session, channel: message.channel)
         var error: PostError?
-        _ = enqueue { state in
+        _ = enqueue(bytes: message.payloads.byteCount) { state in
             let used: Int = state.reservations[channel] ?? 0
             if !state.open.contains(submission.session) {
                 error = .rejected(.sessionInvalidated)
@@ -214,13 +236,14 @@ final class SendQueue: Sendable {
         state.withLock { $0.open.removeAll { session == nil || $0.id == session } }
     }
 
-    /// Runs `append`, and wakes the node if that queued the first submission.
+    /// Runs `append`, and has the node take the submission if it is the first.
     @inline(__always)
-    private func enqueue(_ append: (inout State) -> Bool) -> Bool {
+    private func enqueue(bytes: Int, _ append: (inout State) -> Bool) -> Bool {
         let (wasEmpty, isQueued): (Bool, Bool) = state.withLock {
             ($0.queued.submissions.isEmpty, append(&$0))
         }
-        if wasEmpty, isQueued { loop.wake() }
+        guard wasEmpty, isQueued else { return isQueued }
+        if bytes <= Self.expressLimit { loop.expedite() } else { loop.wake() }
         return isQueued
     }
 }
