@@ -138,6 +138,7 @@ enum Layers {
         "CConcurrency": ["Sources/API/HuddleTesting/GlobalJobs.swift"],
         "CSodium": [
             "Sources/Core/MeshCrypto/Sodium.swift", "Sources/Core/MeshCrypto/SecretBytes.swift",
+            "Sources/Core/MeshCrypto/AEGISCipher.swift",
         ],
         "Glibc": [
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
@@ -158,6 +159,7 @@ enum Layers {
         "Sources/API/Huddle/Streams/TaskID.swift",
         "Sources/Core/MeshCrypto/SecretBytes.swift",
         "Sources/Core/MeshCrypto/Sodium.swift",
+        "Sources/Core/MeshCrypto/AEGISCipher.swift",
         "Sources/System/MeshNet/LinuxCalls.swift",
         "Sources/System/MeshNet/EventLoop+Executor.swift",
         "Sources/System/MeshStore/FileCalls.swift", "Sources/System/MeshStore/FilePath.swift",

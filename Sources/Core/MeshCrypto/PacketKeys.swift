@@ -107,12 +107,12 @@ package struct OpeningKey: ~Copyable, Sendable {
             replays &+= 1
             return .replay
         }
-        guard cipher.open(datagram, counter: header.counter, into: &scratch) else {
+        guard let count = cipher.open(datagram, counter: header.counter, into: &scratch) else {
             failures &+= 1
             return .forged
         }
         window.note(header.counter)
-        return .packet(byteCount: datagram.byteCount - DataHeader.datagramMinimum)
+        return .packet(byteCount: count)
     }
 
     /// Opens nothing more.

@@ -3,7 +3,8 @@ import MeshWire
 
 /// The calls into libsodium, checked: lengths are right, return codes are read, no pointer is nil.
 ///
-/// Nothing here probes the machine but ``hasHardwareAES``, which a driver asks once and injects.
+/// Nothing here probes the machine but ``hasHardwareAES`` and ``hasAEGIS``, which a driver asks once
+/// and injects.
 package enum Sodium {
     /// Whether the library is initialized; the first use does it, from any thread.
     static let isReady: Bool = sodium_init() >= 0
@@ -12,6 +13,9 @@ package enum Sodium {
     package static var hasHardwareAES: Bool {
         isReady && crypto_aead_aes256gcm_is_available() != 0
     }
+
+    /// Whether the loaded library has AEGIS-256, and this processor computes it in hardware.
+    package static var hasAEGIS: Bool { hasHardwareAES && huddle_sodium_has_aegis256() }
 
     /// Whether `left` and `right` are the same bytes, in constant time for equal lengths.
     package static func isEqual(_ left: RawSpan, _ right: RawSpan) -> Bool {
@@ -413,7 +417,7 @@ extension Sodium {
         return opened?.dropLast()
     }
 
-    /// Bytes of every tag.
+    /// Bytes of every tag but that of AEGIS-256.
     package static let tagBytes = 16
 }
 
@@ -422,7 +426,7 @@ extension Sodium {
 extension RawSpan {
     /// Lends the bytes as libsodium wants them: never nil, not even for no bytes.
     @unsafe
-    fileprivate func withPointer<Result: ~Copyable>(
+    func withPointer<Result: ~Copyable>(
         _ body: (UnsafePointer<UInt8>, Int) -> Result
     ) -> Result {
         unsafe withUnsafeBytes { buffer in
@@ -452,13 +456,13 @@ extension SecretBytes {
 
 // MARK: - Packets
 
-/// The AEAD of one direction: a key and its suite; the counter belongs to the caller.
+/// An AEAD with a 16-byte tag, for one direction; the counter belongs to the caller.
 ///
 /// Nonce = four zero bytes, then the counter, little-endian; associated data = the 16 header bytes
 /// (`10-security.md` §6). An AES key is expanded once and then forgotten.
 @safe
-struct PacketCipher: ~Copyable {
-    let suite: Suite
+struct ShortTagCipher: ~Copyable {
+    private let suite: Suite
     /// The key, or the expanded AES state.
     private let state: SecretBytes
 
@@ -470,7 +474,7 @@ struct PacketCipher: ~Copyable {
         switch suite {
         case .chacha20Poly1305:
             state = SecretBytes(key.bytes, in: slab)
-        case .aes256GCM:
+        case .aes256GCM, .aegis256:
             precondition(Sodium.hasHardwareAES, "AES-256-GCM was chosen without hardware")
             var expanded = SecretBytes(
                 count: crypto_aead_aes256gcm_statebytes(),
@@ -519,7 +523,7 @@ struct PacketCipher: ~Copyable {
                                     nonce,
                                     key
                                 )
-                            case .aes256GCM:
+                            case .aes256GCM, .aegis256:
                                 _ = unsafe crypto_aead_aes256gcm_encrypt_detached_afternm(
                                     text,
                                     text + body,
@@ -566,7 +570,7 @@ struct PacketCipher: ~Copyable {
                                 nonce,
                                 key
                             ) == 0
-                        case .aes256GCM:
+                        case .aes256GCM, .aegis256:
                             unsafe crypto_aead_aes256gcm_decrypt_detached_afternm(
                                 room,
                                 nil,

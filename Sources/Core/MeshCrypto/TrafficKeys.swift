@@ -59,18 +59,24 @@ package struct TrafficKeys: ~Copyable, Sendable {
         slab: SecretSlab? = nil
     ) {
         let suite = Suite(parameters.initiator, parameters.responder)
-        let toResponder = Self.derive(
-            noise.initiatorToResponder,
-            .initiator,
-            parameters,
-            hash: noise.hash
-        )
-        let toInitiator = Self.derive(
-            noise.responderToInitiator,
-            .responder,
-            parameters,
-            hash: noise.hash
-        )
+        let toResponder: PacketCipher = PacketCipher(suite, slab: slab) {
+            Self.derive(
+                noise.initiatorToResponder,
+                .initiator,
+                parameters,
+                hash: noise.hash,
+                for: $0
+            )
+        }
+        let toInitiator: PacketCipher = PacketCipher(suite, slab: slab) {
+            Self.derive(
+                noise.responderToInitiator,
+                .responder,
+                parameters,
+                hash: noise.hash,
+                for: $0
+            )
+        }
         let limits = parameters.limits ?? KeyLimits(suite)
         self.suite = suite
         self.limits = limits
@@ -80,29 +86,26 @@ package struct TrafficKeys: ~Copyable, Sendable {
         rekeyInstant = parameters.now + (limits.softAge - parameters.jitter)
         let stop = parameters.now + limits.hardAge
         stopInstant = stop
-        let outbound: PacketCipher
-        let inbound: PacketCipher
         switch parameters.role {
         case .initiator:
-            outbound = PacketCipher(suite, key: toResponder, slab: slab)
-            inbound = PacketCipher(suite, key: toInitiator, slab: slab)
+            sealing = SealingKey(toResponder, limits: limits, stop: stop)
+            opening = OpeningKey(toInitiator, limits: limits, stop: stop)
         case .responder:
-            outbound = PacketCipher(suite, key: toInitiator, slab: slab)
-            inbound = PacketCipher(suite, key: toResponder, slab: slab)
+            sealing = SealingKey(toInitiator, limits: limits, stop: stop)
+            opening = OpeningKey(toResponder, limits: limits, stop: stop)
         }
-        sealing = SealingKey(outbound, limits: limits, stop: stop)
-        opening = OpeningKey(inbound, limits: limits, stop: stop)
     }
 
-    /// The traffic key of one direction, 32 bytes.
+    /// The traffic key of one direction, 32 bytes; `cipher` defaults to the negotiated suite.
     static func derive(
         _ noiseKey: borrowing SecretBytes,
         _ direction: HandshakeRole,
         _ parameters: Parameters,
-        hash: [UInt8]
+        hash: [UInt8],
+        for cipher: Suite? = nil
     ) -> SecretBytes {
         var x = ByteWriter(capacity: 74)
-        x.write(Suite(parameters.initiator, parameters.responder).rawValue)
+        x.write((cipher ?? Suite(parameters.initiator, parameters.responder)).rawValue)
         x.write(UInt8(direction == .initiator ? 0 : 1))
         x.write(parameters.initiator.rawValue)
         x.write(parameters.responder.rawValue)
