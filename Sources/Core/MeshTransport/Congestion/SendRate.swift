@@ -1,3 +1,4 @@
+import MeshCrypto
 import MeshWire
 
 /// Decides how much may be sent, and in datagrams of which size.
@@ -28,6 +29,8 @@ final class SendRate {
     var limit: Double = .infinity
     /// The bytes of frames that fit into a packet.
     private(set) var packetBytes: Int = PacketBuilder.floorBytes
+    /// What sealing adds to a packet under the current keys.
+    var overhead: PacketOverhead = PacketOverhead(.chacha20Poly1305) { didSet { resizePackets() } }
     /// When the pacer lets waiting data leave.
     private(set) var deadline: Instant = .never
     /// Identifies the current round trip by the bytes that were delivered when it began.
@@ -250,7 +253,7 @@ final class SendRate {
     private var sizingRate: Double { congestion.isIdle ? 0 : pacingRate }
 
     private func resizePackets() {
-        packetBytes = path.datagramBytes - Limits.sealOverheadBytes
+        packetBytes = overhead.capacity(of: path.datagramBytes)
         (congestion.packet, background.packet) = (Double(packetBytes), Double(packetBytes))
     }
 

@@ -1,3 +1,4 @@
+import MeshCrypto
 package import MeshWire
 
 /// The connection to one peer: it assembles the plaintext of packets, and dispatches their frames.
@@ -77,6 +78,9 @@ package final class Connection {
 
     /// Sets the bytes per second above which the path is known to drop packets.
     func limitRate(to limit: Double) { rate.limit = limit }
+
+    /// Sizes packets for the suite that seals them.
+    func sizePackets(for suite: Suite) { rate.overhead = PacketOverhead(suite) }
 
     /// Takes the oldest event; taking a reliable message returns its credit to the peer.
     package func nextEvent() -> ConnectionEvent? {
@@ -266,7 +270,7 @@ package final class Connection {
                 now: now
             )
         else { return false }
-        packet.makePathProbe(datagramBytes: size)
+        packet.makePathProbe(capacity: rate.overhead.capacity(of: size))
         return true
     }
 

@@ -52,10 +52,10 @@ final class PacketBuilder {
         return true
     }
 
-    /// Fills the packet with a PING and padding, so that its datagram has this size.
-    func makePathProbe(datagramBytes: Int) {
+    /// Fills the packet with a PING and padding, up to this size.
+    func makePathProbe(capacity: Int) {
         assert(count == 0)
-        begin(capacity: datagramBytes - Limits.sealOverheadBytes)
+        begin(capacity: capacity)
         bytes.append(Frame.Kind.ping)
         bytes.appendZeros(room)
         isPathProbe = true

@@ -29,8 +29,9 @@ package struct Endpoint: ~Copyable {
         seed: UInt64,
         now: Instant
     ) {
+        let best: Suite = configuration.offersAEGIS ? .aegis256 : .aes256GCM
         let capabilities: Capabilities =
-            hardwareAES && !configuration.prefersChaCha ? .hardwareAES : []
+            hardwareAES && !configuration.prefersChaCha ? best.required : []
         let node = LocalNode(
             identity: identity,
             capabilities: capabilities,

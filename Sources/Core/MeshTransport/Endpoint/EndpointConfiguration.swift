@@ -71,6 +71,8 @@ package struct EndpointConfiguration: Sendable {
     package var dialsMaximum = 128
     /// The suite is ChaCha20-Poly1305 even where both machines have AES.
     package var prefersChaCha = false
+    /// Whether AEGIS-256 is offered along with AES; only a driver whose libsodium has it may set this.
+    package var offersAEGIS: Bool = false
 
     package init() {}
 }

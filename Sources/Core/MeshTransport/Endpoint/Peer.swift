@@ -125,6 +125,7 @@ final class Peer {
         }
         if !loses {
             current = keys
+            connection.sizePackets(for: keys.box.traffic.suite)
             connection.adopt(space: keys.space, resumed: isConnected && isAway, now: now)
         }
         // The packets so far carried this node's AUTH, and will be acknowledged.

@@ -1,3 +1,4 @@
+import MeshCrypto
 import MeshWire
 
 /// Is told what became of the frames and packets that were sent.
@@ -99,7 +100,7 @@ final class LossRecovery<Observer: RecoveryObserver> {
         guard packet.isAckEliciting else { return }
         if unacknowledgedSince == nil, !packet.isPathProbe { unacknowledgedSince = now }
         if probesAllowed > 0 { probesAllowed -= 1 }
-        let byteCount: Int = packet.count + Limits.sealOverheadBytes
+        let byteCount: Int = rate.overhead.datagramBytes(for: packet.count)
         let stamp: SendRate.Stamp = rate.didSend(
             byteCount,
             isBackground: packet.isBackground,
