@@ -24,7 +24,7 @@ struct BenchTests {
     @Test(
         "two nodes on loopback: each figure is there, beside its limit",
         arguments: [
-            ("bulk", 9), ("messages", 5), ("fast", 2), ("fanout", 8),
+            ("bulk", Sodium.hasAEGIS ? 11 : 9), ("messages", 5), ("fast", 2), ("fanout", 8),
         ]
     )
     func lanes(verb: String, count: Int) throws {

@@ -3,6 +3,7 @@ import MeshEngine
 import MeshFaults
 import MeshNet
 import MeshStore
+import MeshTransport
 import MeshWire
 
 /// What a node is made of, each piece opened in the order in which a failure is cheapest.
@@ -40,6 +41,7 @@ struct NodeParts: ~Copyable {
         )
         engineConfiguration.profile = configuration.profile.inner
         engineConfiguration.locksSecrets = true
+        engineConfiguration.endpoint.offersAEGIS = Sodium.hasAEGIS
         if isEphemeral {
             engineConfiguration.kind = configuration.identitySeed == nil ? .temporary : .ephemeral
         } else if configuration.makeDatabase != nil {

@@ -202,7 +202,8 @@ extension ControlServer {
                 bytesSent: figures?.bytesSent,
                 bytesReceived: figures?.bytesReceived,
                 datagramsLost: figures?.packetsLost,
-                retransmittedBytes: figures?.retransmittedBytes
+                retransmittedBytes: figures?.retransmittedBytes,
+                cipher: link?.cipher
             )
         }
         let offline: [MemberKey] = directory.entries.filter(\.isOffline).map {

@@ -147,4 +147,5 @@ package struct PeerInfo: Codable, Sendable {
     package var bytesReceived: UInt64?
     package var datagramsLost: UInt64?
     package var retransmittedBytes: UInt64?
+    package var cipher: String?
 }

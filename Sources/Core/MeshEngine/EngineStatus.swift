@@ -1,5 +1,6 @@
 package import MeshMessaging
 package import MeshConsensus
+import MeshCrypto
 package import MeshTransport
 package import MeshWire
 
@@ -35,6 +36,8 @@ package struct LinkStatus: Sendable {
     package var transport: TransportStatistics?
     /// When something was last heard.
     package var lastHeard: Instant?
+    /// The name of the negotiated cipher.
+    package var cipher: String?
 }
 
 /// A member that is not reached directly, and who carries what is sent to it.
@@ -62,7 +65,8 @@ extension Engine {
                     },
                     isDiscovered: $0.isDiscovered,
                     transport: endpoint.statistics(of: $0.process.nodeID),
-                    lastHeard: endpoint.lastHeard(of: $0.process.nodeID)
+                    lastHeard: endpoint.lastHeard(of: $0.process.nodeID),
+                    cipher: endpoint.suite(of: $0.process.nodeID)?.name
                 )
             },
             relays: relays,

@@ -29,6 +29,8 @@ final class SocketEndpoint {
         socket = try UDPSocket(bind: address)
         self.address = address.with(port: socket.port)
         let now = SystemClock.now()
+        var configuration: EndpointConfiguration = configuration
+        configuration.offersAEGIS = Sodium.hasAEGIS
         endpoint = Endpoint(
             configuration: configuration,
             identity: identity ?? Identity(from: &secrets),

@@ -29,6 +29,7 @@ struct TransportBench {
                 let best: Suite = Sodium.hasHardwareAES ? .aes256GCM : .chacha20Poly1305
                 try await bulk("", best, Self.loopbackBytes, goal: 1500)
                 try await bulk(", Ethernet's size", best, Self.ethernetBytes, goal: 1150)
+                if Sodium.hasAEGIS { try await bulkWithAEGIS() }
                 try await bulk(", ChaCha20", .chacha20Poly1305, Self.loopbackBytes, goal: 550)
             case "lossy":
                 _ = LinkBench.lossy(asJSON: isJSON)
@@ -59,6 +60,33 @@ struct TransportBench {
         await pair.stop()
     }
 
+    /// Measures bulk throughput with AEGIS-256 at Ethernet's size, against the AES-GCM pipe.
+    private func bulkWithAEGIS() async throws {
+        let pipe: Double = try WireLimits.pipe(
+            datagramBytes: Self.ethernetBytes,
+            sealedWith: .aes256GCM,
+            for: duration / 2
+        )
+        try await withPair {
+            $0.adapt = { $0.endpoint.transport.datagramBytes = Self.ethernetBytes }
+        } measure: {
+            let (rate, cost) = try await bulkRate($0)
+            BenchRow(
+                name: "bulk, one channel, 64 KiB messages, Ethernet's size, AEGIS-256",
+                figure: rate,
+                unit: "MB/s",
+                limit: BenchRow.Limit(name: "the AES-GCM pipe", figure: pipe),
+                goal: "≥ 1.2×"
+            ).show(asJSON: isJSON)
+            BenchRow(
+                name: "processor time, both ends, Ethernet's size, AEGIS-256",
+                figure: cost,
+                unit: "s/GB",
+                digits: 2
+            ).show(asJSON: isJSON)
+        }
+    }
+
     /// Megabytes a second of one reliable channel, and what they cost.
     private func bulk(_ how: String, _ suite: Suite, _ datagramBytes: Int, goal: Int) async throws {
         let raw = try WireLimits.pipe(datagramBytes: datagramBytes, for: duration / 4)
@@ -76,6 +104,7 @@ struct TransportBench {
         try await withPair {
             $0.adapt = {
                 $0.endpoint.prefersChaCha = suite == .chacha20Poly1305
+                $0.endpoint.offersAEGIS = false
                 $0.endpoint.transport.datagramBytes = datagramBytes
             }
         } measure: {

@@ -45,7 +45,8 @@ enum WireLimits {
         defer { other.stop() }
         var keys = TrafficKeys(of: suite ?? .chacha20Poly1305, .initiator)
         var batch = DatagramBatch()
-        let payload = [UInt8](repeating: 7, count: datagramBytes - Limits.sealOverheadBytes)
+        let capacity: Int = PacketOverhead(keys.suite).capacity(of: datagramBytes)
+        let payload = [UInt8](repeating: 7, count: capacity)
         func fill() {
             batch.removeAll()
             for _ in 0..<max(1, 65_000 / datagramBytes) {
@@ -142,7 +143,7 @@ private final class Other: Sendable {
 extension TrafficKeys {
     /// One end's keys of a pair that nobody shook hands for.
     fileprivate init(of suite: Suite, _ role: HandshakeRole) {
-        let capabilities: Capabilities = suite == .aes256GCM ? .hardwareAES : []
+        let capabilities: Capabilities = suite.required
         var limits = KeyLimits(suite)
         limits.hardPackets = .max
         self.init(
