@@ -285,6 +285,10 @@ struct WireFormatTests {
         ("channelClose", .channelClose(channel: 2, final: 12)),
         ("window", .window(channel: 2, limit: 262_144)),
         ("windowAll", .windowAll(limit: 1 << 20)),
+        (
+            "parity",
+            .parity(ParityFrame(channel: 2, sequence: 7, mask: 11, shape: 2, bytes: [0xaa, 0xbb]))
+        ),
         ("control", .control(machine: 1, [1, 2, 3])),
     ]
 

@@ -100,7 +100,34 @@ struct ConnectionHostileTests {
             violation: .channelLimit(99),
             because: "a WINDOW of a channel never opened"
         ),
+        Attack(
+            frames: [parity(sequence: 0, mask: 1, shape: 6, [1, 2])],
+            violation: .contradiction(0),
+            because: "a PARITY with more padding than bytes"
+        ),
+        Attack(
+            frames: [parity(sequence: 0, mask: 1, shape: 2, [1, 2])],
+            violation: .contradiction(0),
+            because: "a PARITY whose padding is not zero"
+        ),
+        Attack(
+            frames: [
+                parity(sequence: 1, mask: 3, shape: 0, [1]),
+                .message(MessageHeader(channel: 0, sequence: 0), [1, 2]),
+            ],
+            violation: .contradiction(0),
+            because: "a PARITY shorter than one of its messages"
+        ),
+        Attack(
+            frames: [parity(sequence: 1 << 62 - 1, mask: 1, shape: 0, [])],
+            violation: .sequence(0, 1 << 62 - 1),
+            because: "a PARITY of the highest sequence"
+        ),
     ]
+
+    static func parity(sequence: UInt64, mask: UInt16, shape: UInt16, _ bytes: [UInt8]) -> Frame {
+        .parity(ParityFrame(channel: 0, sequence: sequence, mask: mask, shape: shape, bytes: bytes))
+    }
 
     @Test("a frame that breaks the protocol is told apart", arguments: attacks)
     func violation(_ attack: Attack) {

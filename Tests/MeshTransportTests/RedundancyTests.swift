@@ -3,7 +3,7 @@ import Testing
 
 @testable import MeshTransport
 
-@Suite("Copies of the messages of thin streams — 20-transport §3")
+@Suite("Redundant copies")
 struct RedundancyTests {
     private static let start = Instant(nanoseconds: 1_000_000_000)
 
@@ -11,7 +11,7 @@ struct RedundancyTests {
         var redundancy = Redundancy()
         for number in 0..<4000 {
             let isLost = number * percent % 100 < percent
-            redundancy.note(arrived: isLost ? 0 : 1, lost: isLost ? 1 : 0, cameAfterAll: 0)
+            redundancy.record(arrived: isLost ? 0 : 1, lost: isLost ? 1 : 0, late: 0)
         }
         return redundancy
     }
@@ -21,19 +21,19 @@ struct RedundancyTests {
         arguments: [(0, 1), (1, 2), (5, 2), (10, 3), (20, 3), (40, 4)]
     )
     func copies(percent: Int, count: Int) {
-        #expect(Self.losing(percent).copies == count)
+        #expect(Self.losing(percent).transmissions == count)
     }
 
     @Test("losses that came after all are none, and a link that has healed costs nothing any more")
     func healing() {
         var redundancy = Redundancy()
-        redundancy.note(arrived: 100, lost: 5, cameAfterAll: 0)
+        redundancy.record(arrived: 100, lost: 5, late: 0)
         #expect(redundancy.isActive)
-        redundancy.note(arrived: 0, lost: 0, cameAfterAll: 5)
+        redundancy.record(arrived: 0, lost: 0, late: 5)
         #expect(!redundancy.isActive)
         redundancy = Self.losing(5)
-        for _ in 0..<30 { redundancy.note(arrived: 100, lost: 0, cameAfterAll: 0) }
-        #expect(!redundancy.isActive && redundancy.copies == 1)
+        for _ in 0..<30 { redundancy.record(arrived: 100, lost: 0, late: 0) }
+        #expect(!redundancy.isActive && redundancy.transmissions == 1)
     }
 
     @Test(
@@ -41,20 +41,26 @@ struct RedundancyTests {
         arguments: [(2, 1), (20, 2), (30, 3), (200, 4)]
     )
     func spacing(roundTrip: Int, spacing: Int) {
-        let redundancy = Self.losing(5)
-        #expect(redundancy.spacing(roundTrip: .milliseconds(roundTrip)) == .milliseconds(spacing))
+        #expect(Redundancy.spacing(roundTrip: .milliseconds(roundTrip)) == .milliseconds(spacing))
     }
 
-    @Test("a message rides at 2 ms, then twice after 9/8 of a round trip, three times in all")
+    @Test("a copy leaves at 2 ms, then twice after 9/8 of a round trip, three times in all")
     func schedule() throws {
         var redundancy = Self.losing(5)
         let roundTrip = Duration.milliseconds(20)
-        redundancy.sent(2, 9, byteCount: 200, roundTrip: roundTrip, now: Self.start)
+        redundancy.schedule(
+            .copies,
+            isRetried: true,
+            channel: 2,
+            sequence: 9,
+            roundTrip: roundTrip,
+            now: Self.start
+        )
         var times: [Double] = []
         while let due = redundancy.deadline, times.count < 20 {
-            let place = try #require(redundancy.next(by: due))
+            let place = try #require(redundancy.firstDue(by: due))
             times.append(Double((due - Self.start).wholeNanoseconds) / 1e6)
-            redundancy.rode(at: place, roundTrip: roundTrip, now: due)
+            redundancy.advance(at: place, roundTrip: roundTrip, now: due)
         }
         #expect(times == [2, 23.5, 25.5, 47, 49, 70.5, 72.5])
         #expect(redundancy.pending.isEmpty)
@@ -64,24 +70,25 @@ struct RedundancyTests {
     func bounds() {
         var redundancy = Self.losing(5)
         for number in 0..<100 {
-            redundancy.sent(
-                2,
-                UInt64(number),
-                byteCount: 200,
+            redundancy.schedule(
+                .copies,
+                isRetried: true,
+                channel: 2,
+                sequence: UInt64(number),
                 roundTrip: .milliseconds(20),
                 now: Self.start
             )
         }
-        #expect(redundancy.pending.count == Redundancy.pendingMaximum)
+        #expect(redundancy.pending.count == Redundancy.pendingLimit)
         redundancy.refill(rate: 1_000_000, now: Self.start)
-        var ridden = 0
-        while redundancy.mayRide {
+        var sent = 0
+        while redundancy.hasBudget {
             redundancy.spend(1000)
-            ridden += 1
+            sent += 1
         }
-        #expect(ridden == 25)
+        #expect(sent == 25)
         redundancy.refill(rate: 1_000_000, now: Self.start + .milliseconds(8))
-        #expect(redundancy.mayRide)
+        #expect(redundancy.hasBudget)
     }
 
     @Test(
@@ -105,7 +112,7 @@ struct RedundancyTests {
         #expect(figures.retransmittedBytes < 1500 * 200 / 4)
     }
 
-    @Test("a bulk transfer is no thin stream: nothing of it rides again")
+    @Test("a bulk transfer gets almost no copies")
     func bulk() throws {
         var link = ConnectionPair.Link()
         link.loss = 0.05

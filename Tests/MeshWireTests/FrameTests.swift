@@ -66,6 +66,12 @@ struct FrameTests {
         Row(frame: .channelClose(channel: 2, final: 9), bytes: [0x19, 2, 9]),
         Row(frame: .window(channel: 2, limit: 9), bytes: [0x1a, 2, 9]),
         Row(frame: .windowAll(limit: 1 << 30), bytes: [0x1b, 0xc0, 0, 0, 0, 0x40, 0, 0, 0]),
+        Row(
+            frame: .parity(
+                ParityFrame(channel: 2, sequence: 7, mask: 11, shape: 2, bytes: [0xaa, 0xbb])
+            ),
+            bytes: [0x1c, 2, 7, 11, 2, 2, 0xaa, 0xbb]
+        ),
         Row(frame: .control(machine: 1, [6]), bytes: [0x20, 1, 1, 6]),
         Row(
             frame: .relay(target: 1, origin: 0x0203, [4]),
@@ -136,6 +142,13 @@ struct FrameTests {
         ),
         Bad(bytes: [0x15, 1, 0, 0, 0, 2, 2, 0], error: .invalid(at: 5), because: "index 2 of 2"),
         Bad(bytes: [0x15, 1, 0, 0, 0, 0, 0, 0], error: .invalid(at: 5), because: "no fragments"),
+        Bad(bytes: [0x1c, 2, 7, 0, 0, 0], error: .invalid(at: 3), because: "parity of nothing"),
+        Bad(bytes: [0x1c, 2, 1, 4, 0, 0], error: .invalid(at: 3), because: "parity below zero"),
+        Bad(
+            bytes: [0x1c, 2, 1, 1, 0, 0x45, 0x79],
+            error: .overLimit(1401, at: 5),
+            because: "parity above 1,400 bytes"
+        ),
         Bad(bytes: [0x11, 3, 0, 0, 4], error: .invalid(at: 1), because: "a range below zero"),
         Bad(
             bytes: [0x11, 10, 0, 1, 4, 5, 0],

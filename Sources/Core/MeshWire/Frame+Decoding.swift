@@ -53,6 +53,8 @@ extension Frame {
         case Kind.cancel, Kind.resume, Kind.channelOpen, Kind.channelClose, Kind.window,
             Kind.windowAll:
             self = try Self.channelFrame(kind, &reader)
+        case Kind.parity:
+            self = .parity(try ParityFrame(&reader))
         case Kind.control:
             let machine: UInt8 = try reader.read()
             self = .control(

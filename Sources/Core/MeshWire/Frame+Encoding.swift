@@ -65,6 +65,8 @@ extension Frame {
             buffer.append(contentsOf: bytes)
         case .cancel, .resume, .channelOpen, .channelClose, .window, .windowAll:
             encodeChannelFrame(into: &buffer)
+        case .parity(let frame):
+            frame.write(to: &buffer)
         case .control(let machine, let bytes):
             buffer.append(Kind.control)
             buffer.append(machine)

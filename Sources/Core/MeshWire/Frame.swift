@@ -80,7 +80,7 @@ package enum Frame: Hashable, Sendable {
     case fast(FastHeader, [UInt8])
     /// 16: the sender gives these sequences up.
     case cancel(channel: ChannelNumber, first: UInt64, count: UInt64)
-    /// 17: the next sequence expected in each channel, after a new handshake within the grace.
+    /// 17: the next sequence expected in each channel, after a new handshake or after parity restored a message.
     case resume([ResumePoint])
     /// 18: a channel's class and name, at most 255 bytes.
     case channelOpen(channel: ChannelNumber, class: TrafficClass, name: [UInt8])
@@ -90,6 +90,8 @@ package enum Frame: Hashable, Sendable {
     case window(channel: ChannelNumber, limit: UInt64)
     /// 1B: the same for the whole connection.
     case windowAll(limit: UInt64)
+    /// 1C: the XOR of several messages of a channel.
+    case parity(ParityFrame)
     /// 20: a datagram of a ``ControlProtocol``, or of one that a later version has added.
     case control(machine: UInt8, [UInt8])
     /// 21: a whole datagram between two other processes, one hop.
@@ -103,7 +105,7 @@ package enum Frame: Hashable, Sendable {
         case .padding, .acknowledgment, .control, .relay, .close: false
         case .authentication, .pathChallenge, .pathResponse, .grant, .ping, .settings, .message,
             .fast, .cancel, .resume, .channelOpen, .channelClose, .window, .windowAll, .unknown,
-            .addresses:
+            .addresses, .parity:
             true
         }
     }
@@ -130,6 +132,7 @@ extension Frame {
         package static let channelClose: UInt8 = 0x19
         package static let window: UInt8 = 0x1a
         package static let windowAll: UInt8 = 0x1b
+        package static let parity: UInt8 = 0x1c
         package static let control: UInt8 = 0x20
         package static let relay: UInt8 = 0x21
     }

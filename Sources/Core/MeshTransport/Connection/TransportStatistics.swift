@@ -48,7 +48,7 @@ public struct TransportStatistics: Hashable, Sendable {
     public var probeTimeouts: UInt64 = 0
     /// Bytes of messages sent more than once.
     public var retransmittedBytes: UInt64 = 0
-    /// Bytes of messages sent more than once before anybody knew whether they had arrived.
+    /// Bytes of copies and parity, which are sent before a loss is known.
     public var redundantBytes: UInt64 = 0
     /// Reliable messages taken from the application.
     public var messagesSent: UInt64 = 0

@@ -6,6 +6,8 @@ import MeshWire
 enum UrgentFrame: Hashable, Sendable {
     case settings
     case resume(from: ChannelNumber)
+    /// A RESUME for one channel, which acknowledges the messages that parity has restored.
+    case restored(ChannelNumber)
     case channelOpen(ChannelNumber)
     case channelClose(ChannelNumber)
     case cancel(ChannelNumber, sequence: UInt64)

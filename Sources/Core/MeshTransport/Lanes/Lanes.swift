@@ -12,6 +12,8 @@ final class Lanes: RecoveryObserver {
     private let settings: Frame
     private let fastSender: FastSender
     private let fastReceiver: FastReceiver = FastReceiver()
+    /// Exists only while the peer sends parity, so that other connections remember no messages.
+    private(set) var decoder: ParityDecoder?
     private var nextToken: UInt64 = 0
 
     init(configuration: TransportConfiguration, firstSequence: UInt64, rate: SendRate, now: Instant)
@@ -70,7 +72,7 @@ final class Lanes: RecoveryObserver {
     }
 
     /// Whether a frame may be waiting to be written.
-    var hasWork: Bool { hasData || !output.frames.isEmpty || sender.hasCopies }
+    var hasWork: Bool { hasData || !output.frames.isEmpty || sender.hasRedundancy }
 
     /// Frees everything, and ends the unfinished reliable sends with `peerLost`.
     func removeAll() {
@@ -79,6 +81,7 @@ final class Lanes: RecoveryObserver {
         fastSender.removeAll()
         fastReceiver.removeAll()
         output.frames.removeAll()
+        decoder = nil
     }
 
     // MARK: From the application
@@ -148,6 +151,37 @@ final class Lanes: RecoveryObserver {
     ) throws(ProtocolViolation) {
         try receiver.receive(header, bytes, now: now)
         if let closed = receiver.takeClosed() { fastReceiver.close(closed) }
+        if decoder != nil { try decode(header, bytes, now: now) }
+    }
+
+    @inline(never)
+    private func decode(
+        _ header: MessageHeader,
+        _ bytes: RawSpan,
+        now: Instant
+    ) throws(ProtocolViolation) {
+        guard let active = decoder else { return }
+        try receive(restored: active.receive(header, bytes), now: now)
+        if active.isUnused { decoder = nil }
+    }
+
+    /// Takes messages that parity has restored, as if their frames had arrived.
+    private func receive(restored: [ParityMessage], now: Instant) throws(ProtocolViolation) {
+        for message in restored {
+            let header: MessageHeader = MessageHeader(
+                channel: message.channel,
+                sequence: message.sequence,
+                isUnordered: message.isUnordered
+            )
+            let bytes: [UInt8] = message.bytes
+            let before: UInt64 = receiver.deliveredCount
+            try receiver.receive(header, bytes.raw, now: now)
+            // No ACK covers the message, so its sender would retransmit it.
+            if receiver.deliveredCount > before {
+                output.frames.enqueue(.restored(message.channel))
+            }
+            if let closed = receiver.takeClosed() { fastReceiver.close(closed) }
+        }
     }
 
     /// Returns `false` for a `latest` value that cannot be kept, and so must not be acknowledged.
@@ -168,7 +202,7 @@ final class Lanes: RecoveryObserver {
         return true
     }
 
-    /// Takes a frame about channels or flow control, and ignores any other.
+    /// Takes a frame about channels, parity or flow control, and ignores any other.
     func receive(_ frame: Frame, now: Instant) throws(ProtocolViolation) {
         switch frame {
         case .window(let channel, let limit): try sender.raiseWindow(of: channel, to: limit)
@@ -183,6 +217,10 @@ final class Lanes: RecoveryObserver {
             try receiver.drain(opened)
         case .channelClose(let channel, let final):
             try receiver.receiveClose(channel, final: final, now: now)
+        case .parity(let parity):
+            let active: ParityDecoder = decoder ?? ParityDecoder()
+            decoder = active
+            try receive(restored: active.receive(parity), now: now)
         case .resume(let points):
             for point in points { try sender.resume(point) }
         default: return
@@ -235,6 +273,7 @@ final class Lanes: RecoveryObserver {
         switch frame {
         case .settings: !areSettingsAcknowledged
         case .resume: true
+        case .restored: false
         case .channelOpen(let number): outgoing(number)?.isOpenAcknowledged == false
         case .channelClose(let number): outgoing(number)?.isCloseAcknowledged == false
         case .cancel(let number, let sequence): outgoing(number)?.state(of: sequence) == .cancelled
@@ -253,7 +292,7 @@ final class Lanes: RecoveryObserver {
 
     // MARK: Packets
 
-    /// Fills a packet in order of urgency: control frames, control messages, the fast lane, the rest, copies.
+    /// Fills a packet in order of urgency: control frames, control messages, the fast lane, the rest, redundancy.
     func write(
         into packet: PacketBuilder,
         recovery: LossRecovery<Lanes>,
@@ -266,7 +305,7 @@ final class Lanes: RecoveryObserver {
         let hasWork: Bool = hasData
         rate.beginPacket(hasData: hasWork, now: now)
         if hasWork { writeData(packet, recovery, now: now) }
-        if sender.hasCopies { sender.writeCopies(into: packet, now: now) }
+        if sender.hasRedundancy { sender.writeRedundancy(into: packet, now: now) }
     }
 
     private var hasData: Bool { !fastSender.isEmpty || !sender.scheduler.isEmpty }
@@ -322,6 +361,10 @@ final class Lanes: RecoveryObserver {
         case .latest(let channel, let key, let fragment):
             return fastSender.write(fragment, channel: channel, key: key, into: packet)
         case .settings: frame = settings
+        case .restored(let number):
+            frame = receiver.channels.channel(number).map {
+                .resume([ResumePoint(channel: number, next: $0.next)])
+            }
         case .channelOpen(let number):
             frame = outgoing(number).map {
                 .channelOpen(channel: number, class: $0.trafficClass, name: $0.name)

@@ -19,6 +19,8 @@ final class OutgoingChannel: NumberedChannel {
     var (hasRefused, isScheduled, hasLatest): (Bool, Bool, Bool) = (false, false, false)
     var isOpenAcknowledged: Bool = false
     var (isClosing, isCloseQueued, isCloseAcknowledged): (Bool, Bool, Bool) = (false, false, false)
+    /// Is updated only while the path loses packets.
+    var bulkDetector: BulkDetector = BulkDetector()
     private(set) var base: UInt64
     private(set) var startedCount: Int = 0
     /// The sequence numbers with lost bytes, which leave before anything new.
@@ -47,12 +49,6 @@ final class OutgoingChannel: NumberedChannel {
     var hasPartial: Bool {
         startedCount > 0 && !messages[startedCount - 1].isWhollySent
             && messages[startedCount - 1].state == .live
-    }
-
-    /// Whether too little follows a message to reveal its loss, so that it may get redundant copies.
-    var isThin: Bool {
-        (TrafficClass.high ... .low).contains(trafficClass)
-            && startedCount <= Redundancy.thinMessages
     }
 
     func place(of sequence: UInt64) -> Int? {

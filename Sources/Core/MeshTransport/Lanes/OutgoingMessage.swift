@@ -45,6 +45,9 @@ struct OutgoingMessage {
         ranges.map { $0.isEmptyLost || !$0.lost.isEmpty } ?? false
     }
 
+    /// The head and the bytes of a live message.
+    var payload: [UInt8] { head.count == 0 ? bytes ?? [] : head.bytes + (bytes ?? []) }
+
     /// Appends a MESSAGE frame with as much of `range` as fits, and returns that part, or `nil` if it is below `least`.
     ///
     /// It is `mutating` so that the message is not copied out of its queue.

@@ -1,134 +1,151 @@
 import MeshWire
 
-/// Copies of the messages of thin streams, so that one loss costs milliseconds and no round trip
-/// (`20-transport.md` §3).
+/// Decides when messages are sent redundantly, so that a loss costs milliseconds instead of a round trip.
 ///
-/// A lost message of a thin stream has nothing behind it that would show the gap. While packets are lost, each
-/// message rides again a few milliseconds later, and where all copies may be lost, twice more after 9/8 of a round
-/// trip. Bounded in messages, in copies, and in bytes beside what the path carries.
+/// While the path loses packets, each message of a stream is followed by copies or by parity frames,
+/// a few milliseconds apart. The number of waiting messages and their share of the path are bounded.
 struct Redundancy: Sendable {
-    /// A message that is sent again without having been called lost.
-    struct Copy: Sendable {
+    enum Method: Sendable {
+        /// Copies of the whole message.
+        case copies
+        /// Parity frames, which also cover earlier messages.
+        case parity
+        /// One copy instead of omitted parity, unless a later message follows first.
+        case tail
+    }
+
+    /// A message that waits for a redundant transmission.
+    struct Entry: Sendable {
         let channel: ChannelNumber
         let sequence: UInt64
-        let byteCount: Int
-        let first: Instant
-        var due: Instant
-        /// Copies that leave before the next repair.
-        var left: Int
-        /// Repairs so far.
-        var repairs = 0
+        fileprivate(set) var method: Method
+        /// The redundant transmissions so far.
+        fileprivate(set) var round: Int = 0
+        fileprivate let isRetried: Bool
+        fileprivate let firstSent: Instant
+        fileprivate var due: Instant
+        /// The transmissions left in this round trip.
+        fileprivate var remaining: Int
+        /// The later round trips in which copies were scheduled.
+        fileprivate var retries: Int = 0
     }
 
-    /// The shares of losses above which messages begin to ride again, and below which they end.
-    static let lossBegins = 0.005
-    static let lossEnds = 0.002
-    /// The share of messages of which every copy may be lost.
-    static let lossGoal = 0.008
-    /// The most copies of a message, the first one counted.
-    static let copiesMaximum = 4
-    /// Messages that wait to ride again.
-    static let pendingMaximum = 64
-    /// Packets of a channel in flight up to which it is thin.
-    static let thinMessages = 8
-    /// After so many repairs the probe timeout takes over.
-    static let repairsMaximum = 3
-    /// The share of the path's rate that copies may take, and for how long it may be saved up.
-    static let rateShare = 0.25
-    static let saved: Duration = .milliseconds(100)
+    /// The most messages that wait.
+    static let pendingLimit: Int = 64
+    /// The loss rates at which redundancy starts, and below which it stops.
+    private static let (startLoss, stopLoss): (Double, Double) = (0.005, 0.002)
+    /// The acceptable share of messages that lose all of their transmissions.
+    private static let residualLoss: Double = 0.008
+    private static let transmissionLimit: Int = 4
+    /// After this many retries, the probe timeout takes over.
+    private static let retryLimit: Int = 3
+    /// The share of the pacing rate that redundancy may use.
+    private static let rateShare: Double = 0.25
+    /// The seconds for which that share accumulates.
+    private static let burstSeconds: Double = 0.1
 
-    /// In the order of their first sending.
-    private(set) var pending: [Copy] = []
+    /// In the order of their first transmission.
+    private(set) var pending: [Entry] = []
+    /// Whether the path loses enough packets for redundancy.
+    private(set) var isActive: Bool = false
     /// The share of packets lost, averaged over about 256.
-    private(set) var loss = 0.0
-    private var tokens = 0.0
-    private var filled = Instant.zero
+    private(set) var loss: Double = 0
+    private var tokens: Double = 0
+    private var refilledAt: Instant = .zero
 
-    // MARK: What is lost
+    // MARK: Loss
 
-    mutating func note(arrived: Int, lost: Int, cameAfterAll: Int) {
+    /// Updates the loss rate; `late` packets arrived after they had been declared lost.
+    mutating func record(arrived: Int, lost: Int, late: Int) {
         for _ in 0..<min(arrived, 1024) { loss -= loss / 256 }
         for _ in 0..<min(lost, 1024) { loss += (1 - loss) / 256 }
-        for _ in 0..<min(cameAfterAll, 1024) { loss = max(loss - (1 - loss) / 256, 0) }
-        isActive = loss >= (isActive ? Self.lossEnds : Self.lossBegins)
+        for _ in 0..<min(late, 1024) { loss = max(loss - (1 - loss) / 256, 0) }
+        isActive = loss >= (isActive ? Self.stopLoss : Self.startLoss)
     }
 
-    /// Whether messages ride again.
-    private(set) var isActive = false
-
-    /// How often each message is sent, the first time counted.
-    var copies: Int {
+    /// The number of transmissions for each message, including the first.
+    var transmissions: Int {
         guard isActive else { return 1 }
-        var (count, remaining) = (2, loss * loss)
-        while remaining > Self.lossGoal, count < Self.copiesMaximum {
-            remaining *= loss
+        var (count, residual): (Int, Double) = (2, loss * loss)
+        while residual > Self.residualLoss, count < Self.transmissionLimit {
+            residual *= loss
             count += 1
         }
         return count
     }
 
-    /// The time between two copies.
-    func spacing(roundTrip: Duration) -> Duration {
+    /// Returns the time between two transmissions of a message.
+    static func spacing(roundTrip: Duration) -> Duration {
         min(max(roundTrip / 10, .milliseconds(1)), .milliseconds(4))
     }
 
-    // MARK: What rides again
+    // MARK: Schedule
 
-    /// A message of a thin stream left for the first time.
-    mutating func sent(
-        _ channel: ChannelNumber,
-        _ sequence: UInt64,
-        byteCount: Int,
+    /// When the next transmission is due.
+    var deadline: Instant? { pending.lazy.map(\.due).min() }
+
+    /// Schedules the redundancy of a message that has just been sent for the first time.
+    ///
+    /// If it `isRetried`, two more copies follow in each of the next round trips until it is acknowledged.
+    mutating func schedule(
+        _ method: Method,
+        isRetried: Bool,
+        channel: ChannelNumber,
+        sequence: UInt64,
         roundTrip: Duration,
         now: Instant
     ) {
-        let copies = copies
-        guard copies > 1, pending.count < Self.pendingMaximum else { return }
+        pending.removeAll { $0.method == .tail && $0.channel == channel }
+        guard isActive, pending.count < Self.pendingLimit else { return }
         pending.append(
-            Copy(
+            Entry(
                 channel: channel,
                 sequence: sequence,
-                byteCount: byteCount,
-                first: now,
-                due: now + spacing(roundTrip: roundTrip),
-                left: copies - 1
+                method: method,
+                isRetried: isRetried,
+                firstSent: now,
+                due: now + Self.spacing(roundTrip: roundTrip),
+                remaining: transmissions - 1
             )
         )
     }
 
-    /// When the next copy leaves.
-    var deadline: Instant? { pending.lazy.map(\.due).min() }
+    /// Returns the index of the oldest entry that is due by `instant`.
+    func firstDue(by instant: Instant) -> Int? { pending.firstIndex { $0.due <= instant } }
 
-    /// The oldest message that is due, or almost if a packet leaves anyway.
-    func next(by instant: Instant) -> Int? { pending.firstIndex { $0.due <= instant } }
+    mutating func remove(at index: Int) { pending.remove(at: index) }
 
-    mutating func remove(at place: Int) { pending.remove(at: place) }
-
-    /// A copy left: the next one, or the repair, comes later.
-    mutating func rode(at place: Int, roundTrip: Duration, now: Instant) {
-        pending[place].left -= 1
-        if pending[place].left > 0 {
-            pending[place].due = now + spacing(roundTrip: roundTrip)
-        } else if pending[place].repairs < Self.repairsMaximum {
-            pending[place].repairs += 1
-            let wait = roundTrip * 9 / 8 + .milliseconds(1)
-            let due = pending[place].first + wait * pending[place].repairs
-            pending[place].due = max(due, now + spacing(roundTrip: roundTrip))
-            pending[place].left = 2
-        } else {
-            pending.remove(at: place)
+    /// Schedules the next transmission of an entry, or removes it after its last.
+    mutating func advance(at index: Int, roundTrip: Duration, now: Instant) {
+        var entry: Entry = pending[index]
+        (entry.round, entry.remaining) = (entry.round + 1, entry.remaining - 1)
+        entry.due = now + Self.spacing(roundTrip: roundTrip)
+        if entry.remaining == 0 {
+            guard entry.isRetried, entry.retries < Self.retryLimit else { return remove(at: index) }
+            (entry.method, entry.retries, entry.remaining) = (.copies, entry.retries + 1, 2)
+            let wait: Duration = roundTrip * 9 / 8 + .milliseconds(1)
+            entry.due = max(entry.due, entry.firstSent + wait * entry.retries)
         }
+        pending[index] = entry
     }
 
-    /// Lets time pass for the bytes that copies may take.
+    /// Replaces the parity of an entry by a copy that leaves if its channel stays silent.
+    mutating func deferToTail(at index: Int, roundTrip: Duration, now: Instant) {
+        (pending[index].method, pending[index].remaining) = (.tail, 1)
+        pending[index].due = now + max(roundTrip / 4, Self.spacing(roundTrip: roundTrip))
+    }
+
+    // MARK: Budget
+
+    var hasBudget: Bool { tokens > 0 }
+
+    /// Adds the budget that has accumulated at a pacing rate, in bytes per second.
     mutating func refill(rate: Double, now: Instant) {
-        let most = rate * Self.rateShare * Double(Self.saved.wholeNanoseconds) / 1e9
-        let elapsed = Double((now - filled).wholeNanoseconds) / 1e9
-        tokens = min(tokens + max(elapsed, 0) * rate * Self.rateShare, max(most, 4096))
-        filled = now
+        let limit: Double = max(rate * Self.rateShare * Self.burstSeconds, 4096)
+        let elapsed: Double = max(now.seconds(since: refilledAt), 0)
+        tokens = min(tokens + elapsed * rate * Self.rateShare, limit)
+        refilledAt = now
     }
 
-    var mayRide: Bool { tokens > 0 }
-
-    mutating func spend(_ bytes: Int) { tokens -= Double(bytes) }
+    mutating func spend(_ byteCount: Int) { tokens -= Double(byteCount) }
 }

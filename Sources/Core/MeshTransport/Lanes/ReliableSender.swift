@@ -16,12 +16,12 @@ final class ReliableSender {
     private var peerChannelWindow: UInt64 = 256 << 10
     private var credit: SendCredit = SendCredit()
     private var expiries: ExpiryQueue = ExpiryQueue()
-    private var redundancy: Redundancy = Redundancy()
+    private var redundancy: RedundantSender = RedundantSender()
     /// The cost of all messages that are queued or unacknowledged.
     private var queuedCost: Int = 0
     /// Whether the connection's queue limit has refused a message.
     private var hasRefused: Bool = false
-    private var counts: (messages: UInt64, retransmitted: UInt64, redundant: UInt64) = (0, 0, 0)
+    private var counts: (messages: UInt64, retransmitted: UInt64) = (0, 0)
 
     init(
         configuration: TransportConfiguration,
@@ -34,15 +34,13 @@ final class ReliableSender {
         for trafficClass in [TrafficClass.control, .background] { _ = open([], trafficClass) }
     }
 
-    var hasCopies: Bool { !redundancy.pending.isEmpty }
-
-    var deadline: Instant {
-        min(hasCopies ? redundancy.deadline ?? .never : .never, expiries.deadline ?? .never)
-    }
+    var hasRedundancy: Bool { redundancy.hasPending }
+    var deadline: Instant { min(redundancy.deadline, expiries.deadline ?? .never) }
 
     func report(into figures: inout TransportStatistics) {
         figures.queuedBytes = queuedCost
-        (figures.messagesSent, figures.retransmittedBytes, figures.redundantBytes) = counts
+        (figures.messagesSent, figures.retransmittedBytes) = counts
+        figures.redundantBytes = redundancy.sentBytes
     }
 
     // MARK: Channels
@@ -260,7 +258,7 @@ final class ReliableSender {
     }
 
     func noteLoss(arrived: Int, lost: Int, late: Int) {
-        redundancy.note(arrived: arrived, lost: lost, cameAfterAll: late)
+        redundancy.record(arrived: arrived, lost: lost, late: late)
     }
 
     // MARK: Packets
@@ -290,29 +288,9 @@ final class ReliableSender {
         return true
     }
 
-    /// Writes the redundant copies that are due, and those almost due if the packet leaves anyway.
-    func writeCopies(into packet: PacketBuilder, now: Instant) {
-        redundancy.refill(rate: rate.pacingRate, now: now)
-        let roundTrip: Duration = rate.smoothedRoundTrip.duration
-        let early: Duration = redundancy.spacing(roundTrip: roundTrip) / 2
-        while let entry = redundancy.next(by: packet.hasContent ? now + early : now) {
-            let copy: Redundancy.Copy = redundancy.pending[entry]
-            guard let channel = channels.channel(copy.channel),
-                let place = channel.place(of: copy.sequence),
-                channel.messages[place].state == .live
-            else {
-                redundancy.remove(at: entry)
-                continue
-            }
-            // A copy is left out if it would delay other data.
-            if redundancy.mayRide, rate.hasWindow, rate.isQueueShort {
-                let before: Int = packet.count
-                guard channel.writeCopy(of: place, into: packet) else { return }
-                redundancy.spend(packet.count - before)
-                counts.redundant += UInt64(copy.byteCount)
-            }
-            redundancy.rode(at: entry, roundTrip: roundTrip, now: now)
-        }
+    /// Writes the copies and parity frames that are due.
+    func writeRedundancy(into packet: PacketBuilder, now: Instant) {
+        redundancy.write(into: packet, channels: channels, rate: rate, now: now)
     }
 
     private func writeNew(_ channel: OutgoingChannel, _ packet: PacketBuilder, now: Instant) {
@@ -331,16 +309,9 @@ final class ReliableSender {
             else { return }
             // Only a message in several fragments can have kept others from starting.
             if size.isFragmented { scheduleAll() }
-            guard redundancy.isActive, isStarting, size.bytes > 0, channel.isThin, rate.isQueueShort
-            else { continue }
-            let roundTrip: Duration = rate.smoothedRoundTrip.duration
-            redundancy.sent(
-                channel.number,
-                channel.nextSequence - 1,
-                byteCount: size.bytes,
-                roundTrip: roundTrip,
-                now: now
-            )
+            if redundancy.isActive, isStarting {
+                redundancy.protectNewest(of: channel, rate: rate, now: now)
+            }
         }
     }
 
