@@ -119,6 +119,7 @@ int main(int count, char **arguments) {
     qsort(samples, rounds, sizeof samples[0], compare);
     row("64 B there and back, on the nodes' threads, p50", samples[rounds / 2], "µs");
     row("64 B there and back, on the nodes' threads, p99", samples[rounds * 99 / 100], "µs");
+    row("64 B there and back, on the nodes' threads, p99.9", samples[rounds * 999 / 1000], "µs");
     is_over = 1;
     pthread_join(thread, NULL);
     return 0;

@@ -78,7 +78,7 @@ def download(stack: ExitStack, controller: str, folder: Path, port: int, relay: 
 
 
 def trial(options: argparse.Namespace, workload: str, name: str, link: Link, seed: int) -> list[float]:
-    """Returns the p99 delay and the bytes sent per byte of a stream, or the Mbit/s of a transfer."""
+    """Returns the p99 and p99.9 delays and the bytes sent per byte of a stream, or the Mbit/s of a transfer."""
     port, relay = next(PORTS), next(PORTS)
     seconds = STREAM_SECONDS if workload == "stream" else BULK_SECONDS
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
@@ -98,7 +98,7 @@ def trial(options: argparse.Namespace, workload: str, name: str, link: Link, see
     if workload == "bulk":
         return [result["bytes"] * 8e-6 / seconds]
     delays = sorted(result["delays"])
-    return [delays[len(delays) * 99 // 100], result["sent"] / (200 * len(delays))]
+    return [delays[len(delays) * 99 // 100], delays[len(delays) * 999 // 1000], result["sent"] / (200 * len(delays))]
 
 
 def measure(options: argparse.Namespace, seed: int) -> dict[Link, list[float]]:
@@ -129,9 +129,9 @@ def plot(rows: dict[Link, list[float]], path: str) -> None:
         set for [i=1:4] linetype i linewidth 2 pointtype 2*i+3 linecolor rgb word('{COLORS}', i)
         set xlabel 'Random loss in each direction, %'; set key below; set bmargin 6
         set title 'One-way delay of a 60 Hz reliable stream, p99, ms'; set logscale y
-        plot [][5:] {curves(STREAMS, range(2, 5, 2))}
+        plot [][5:] {curves(STREAMS, range(2, 6, 3))}
         set title 'Goodput on a 50 Mbit/s link, Mbit/s'; unset logscale y
-        plot [][0:50] {curves(BULKS, range(6, 10))}
+        plot [][0:50] {curves(BULKS, range(8, 12))}
     """
     subprocess.run(["gnuplot"], input=script, text=True, check=True)
 
@@ -152,7 +152,7 @@ def main() -> None:
     rows: dict[Link, list[float]] = {
         link: [statistics.median(cell) for cell in zip(*(run[link] for run in runs))] for link in LINKS
     }
-    columns = [f"{name} {unit}" for name in STREAMS for unit in ("p99 ms", "bytes/byte")]
+    columns = [f"{name} {unit}" for name in STREAMS for unit in ("p99 ms", "p99.9 ms", "bytes/byte")]
     columns = columns * (not options.bulk_only) + [f"{name} Mbit/s" for name in BULKS]
     print(f"{'loss':<22}" + "  ".join(columns))
     for link, row in rows.items():

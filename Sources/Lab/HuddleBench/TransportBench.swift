@@ -244,17 +244,22 @@ struct TransportBench {
         return samples
     }
 
-    private func show(_ how: String, _ samples: [Double], _ echo: (median: Double, most: Double)) {
+    private func show(
+        _ how: String,
+        _ samples: [Double],
+        _ echo: (median: Double, most: Double, tail: Double)
+    ) {
         for (name, own, plain) in [
             ("p50", samples[samples.count / 2], echo.median),
             ("p99", samples[samples.count * 99 / 100], echo.most),
+            ("p99.9", samples[samples.count * 999 / 1000], echo.tail),
         ] {
             BenchRow(
                 name: "64 B there and back\(how), \(name)",
                 figure: own,
                 unit: "µs",
                 limit: BenchRow.Limit(name: "a UDP echo that waits in poll", figure: plain),
-                goal: how.contains("polling") ? "≤ 20 µs" : "≤ 1.15×"
+                goal: name == "p99.9" ? nil : how.contains("polling") ? "≤ 20 µs" : "≤ 1.15×"
             ).show(asJSON: isJSON)
         }
     }

@@ -8,8 +8,9 @@ import Synchronization
 
 /// What the machine itself can do on loopback, for the figures to stand beside.
 enum WireLimits {
-    /// Microseconds of a datagram there and back between two threads that wait in `poll`, p50 and p99.
-    static func echo(bytes: Int, rounds: Int) throws -> (median: Double, most: Double) {
+    /// Microseconds of a datagram there and back between two threads that wait in `poll`, p50, p99 and p99.9.
+    static func echo(bytes: Int, rounds: Int) throws -> (median: Double, most: Double, tail: Double)
+    {
         let left = try UDPSocket(bind: SocketAddress(127, 0, 0, 1, port: 0))
         let other = Other()
         let target = other.start { $0.answer($1) }
@@ -28,7 +29,10 @@ enum WireLimits {
             samples.append((SystemClock.now() - start).milliseconds * 1000)
         }
         samples.sort()
-        return (samples[samples.count / 2], samples[samples.count * 99 / 100])
+        return (
+            samples[samples.count / 2], samples[samples.count * 99 / 100],
+            samples[samples.count * 999 / 1000]
+        )
     }
 
     /// Megabytes a second of datagrams of this size from one thread to another, segmented by the kernel.

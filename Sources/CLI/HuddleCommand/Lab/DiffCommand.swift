@@ -83,6 +83,12 @@ enum DiffCommand {
             for key in Set(before.keys).union(after.keys).sorted() where before[key] != after[key] {
                 // Older results lack this count, which is no change while it is zero.
                 if key == "fast.dropped", before[key] ?? 0 == after[key] ?? 0 { continue }
+                // They also lack p999, as does a run with fewer than 1,000 samples.
+                if key.hasSuffix(".p999"), old != nil, new != nil,
+                    before[key] == nil || after[key] == nil
+                {
+                    continue
+                }
                 comparison.changes.append(
                     Change(
                         run: label,

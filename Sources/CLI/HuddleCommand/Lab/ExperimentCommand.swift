@@ -116,7 +116,7 @@ enum ExperimentCommand {
         for key in run.metrics.keys.sorted()
         where key.hasSuffix(".p50") || key == "bulk.goodput" || key == "fast.loss" {
             let name: String = key.replacing(".p50", with: "")
-            let percentiles: [String] = ["p50", "p95", "p99", "max"].map {
+            let percentiles: [String] = ["p50", "p95", "p99", "p999", "max"].map {
                 "\($0) \(Metric.text(run.metrics["\(name).\($0)"], of: key))"
             }
             let unfinished: [String] =

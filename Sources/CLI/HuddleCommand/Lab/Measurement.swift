@@ -58,6 +58,8 @@ struct Percentiles: Encodable {
     let p50: Double
     let p95: Double
     let p99: Double
+    /// `nil` with fewer than 1,000 samples.
+    let p999: Double?
     let max: Double
 
     init?(_ samples: [Double]) {
@@ -65,12 +67,14 @@ struct Percentiles: Encodable {
         guard let first = sorted.first, let last = sorted.last else { return nil }
         func value(_ statistic: Statistic) -> Double { statistic.value(ofSorted: sorted) ?? last }
         (min, p50, p95, p99, max) = (first, value(.p50), value(.p95), value(.p99), last)
+        p999 = Statistic.p999.value(ofSorted: sorted)
     }
 
     var text: String {
         let values: String = [min, p50, p95, p99, max].map { decimals($0, 2) }.joined(
             separator: " / "
         )
-        return "min / p50 / p95 / p99 / max = \(values) ms"
+        let tail: String = p999.map { ", p999 = \(decimals($0, 2)) ms" } ?? ""
+        return "min / p50 / p95 / p99 / max = \(values) ms\(tail)"
     }
 }

@@ -7,8 +7,10 @@ import MeshWire
 /// `huddle lab sweep`: compares both lanes over a matrix of loss and round-trip time.
 enum SweepCommand {
     private static let columns: KeyValuePairs<String, String> = [
-        "reliable p50": "reliable.rtt.p50", "p99": "reliable.rtt.p99", "fast p50": "fast.rtt.p50",
-        "p99": "fast.rtt.p99", "fast lost": "fast.loss", "dropped": "fast.dropped",
+        "reliable p50": "reliable.rtt.p50", "p99": "reliable.rtt.p99", "p999": "reliable.rtt.p999",
+        "fast p50": "fast.rtt.p50",
+        "p99": "fast.rtt.p99", "p999": "fast.rtt.p999",
+        "fast lost": "fast.loss", "dropped": "fast.dropped",
         "goodput": "bulk.goodput",
     ]
 
@@ -55,8 +57,12 @@ enum SweepCommand {
     }
 
     private static func table(_ summary: ExperimentSummary) -> String {
+        // A short sweep has too few samples for p999.
+        let shown: [(key: String, value: String)] = columns.filter { column in
+            column.key != "p999" || summary.runs.contains { $0.metrics[column.value] != nil }
+        }
         var grid: Grid = Grid(
-            summary.runs[0].parameters.map(\.key) + columns.map(\.key) + ["observations"]
+            summary.runs[0].parameters.map(\.key) + shown.map(\.key) + ["observations"]
         )
         for run in summary.runs {
             let failures: [String] =
@@ -67,7 +73,7 @@ enum SweepCommand {
             let observations: Int = run.expectations.compactMap(\.observations).min() ?? 0
             grid.add(
                 run.parameters.map(\.value.printable)
-                    + columns.map { Metric.text(run.metrics[$1], of: $1) } + ["\(observations)"]
+                    + shown.map { Metric.text(run.metrics[$1], of: $1) } + ["\(observations)"]
                     + failures.map(\.printable)
             )
         }

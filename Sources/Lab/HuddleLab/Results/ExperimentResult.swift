@@ -83,7 +83,7 @@ struct Run: Sendable {
                 }
             case .distribution(let usual?): figures[metric.name] = usual.value(ofSorted: values)
             case .distribution(nil):
-                for statistic in [Statistic.p50, .p95, .p99, .max] {
+                for statistic in [Statistic.p50, .p95, .p99, .p999, .max] {
                     figures["\(metric.name).\(statistic)"] = statistic.value(ofSorted: values)
                 }
             }

@@ -3,7 +3,7 @@ import HuddleConsole
 /// The self-contained `report.html`, which needs no script and no network.
 struct Report {
     private static let heatMaps: [String] =
-        RunPlots.latencies.map { "\($0.key).p99" } + [
+        RunPlots.latencies.flatMap { ["\($0.key).p99", "\($0.key).p999"] } + [
             "fast.loss", "bulk.goodput", "failover.time.max",
         ]
 
