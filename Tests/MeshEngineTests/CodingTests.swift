@@ -18,7 +18,7 @@ struct CodingTests {
                 continue
             }
             #expect(body.bytes.count <= 80)
-            messages += try Payloads(body.bytes, after: 0, isRow: true)
+            messages += try Payloads(body.bytes, isRow: true)
         }
         #expect(messages == small + [large] + small)
         // 100 messages of 0, 1 and 2 bytes, each behind its length.
@@ -33,7 +33,7 @@ struct CodingTests {
     )
     func badRow(bytes: [UInt8]) {
         #expect(throws: WireError.self) {
-            _ = try Payloads(bytes, after: 0, isRow: true)
+            _ = try Payloads(bytes, isRow: true)
         }
     }
 

@@ -44,7 +44,7 @@ enum MessagingSamples {
         acknowledgment.encode(into: &writer)
         let body = MessageBody.gather([Array("hi".utf8), []], upTo: 100)[0]
         return [
-            "stream.header": header.encoded, "stream.batch": envelope.encoded.bytes + body.bytes,
+            "stream.header": header.encoded, "stream.batch": body.bytes + envelope.encoded.bytes,
             "stream.acknowledgment": writer.bytes, "state.cut": cut.encoded,
             "state.answer": answer.encoded,
         ]
@@ -59,8 +59,8 @@ struct MessagingCodingTests {
         case "stream.header": return try StreamHeader(decoding: bytes)
         case "stream.acknowledgment": return try Acknowledgment(reading: &reader)
         case "stream.batch":
-            let envelope = try Envelope(reading: &reader)
-            _ = try Payloads(bytes, after: reader.offset, isRow: true)
+            let (envelope, size) = try Envelope.read(from: bytes.raw)
+            _ = try Payloads(Array(bytes[..<size]), isRow: true)
             return envelope
         default: return try StateMessage(decoding: bytes)
         }

@@ -190,7 +190,7 @@ struct LaneComponentTests {
             output: output
         )
         try sender.send(
-            head: ShortBytes(),
+            trailer: ShortBytes(),
             [1],
             token: 0,
             on: sender.channels[0],

@@ -132,7 +132,7 @@ struct ParityStreamTests {
         channel.messages.append(
             OutgoingMessage(
                 token: 0,
-                head: ShortBytes(),
+                trailer: ShortBytes(),
                 bytes: pattern(0, 1350),
                 options: .reliable
             )

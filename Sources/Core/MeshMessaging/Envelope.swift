@@ -1,6 +1,8 @@
 package import MeshWire
 
-/// The prefix of each batch of messages on a stream.
+/// The trailer of each batch of messages on a stream.
+///
+/// It follows the payload, so that the recipient removes it without moving a byte.
 package struct Envelope: Hashable, Sendable {
     package struct Flags: OptionSet, Hashable, Sendable {
         package let rawValue: UInt8
@@ -19,6 +21,8 @@ package struct Envelope: Hashable, Sendable {
 
     package static let maximumBytes: Int = 17
     private static let topicFlag: UInt8 = 8
+    /// The top three bits of the last byte hold the size of the sequence number, less one.
+    private static let sizeShift: UInt8 = 5
 
     package var flags: Flags
     /// Numbers the batches of a flow consecutively, and is the same for all recipients.
@@ -32,21 +36,38 @@ package struct Envelope: Hashable, Sendable {
         self.topic = topic
     }
 
-    package init(reading reader: inout ByteReader) throws(WireError) {
-        let bits: UInt8 = try reader.read()
-        guard bits < Self.topicFlag << 1 else { throw .reserved(at: 0) }
-        flags = Flags(rawValue: bits & ~Self.topicFlag)
-        sequence = try reader.readVariable()
-        topic = bits & Self.topicFlag == 0 ? 0 : try reader.read()
+    /// Reads the envelope at the end of a message, and returns it with the size of the payload.
+    package static func read(from bytes: RawSpan) throws(WireError) -> (Envelope, payloadBytes: Int)
+    {
+        let last: Int = bytes.byteCount - 1
+        guard let bits: UInt8 = bytes.integer(at: last) else { throw .truncated(at: 0) }
+        guard bits & StateMarker.code == 0 else { throw .reserved(at: last) }
+        let start: Int = last - 1 - Int(bits >> sizeShift)
+        let end: Int = bits & topicFlag == 0 ? start : start - 8
+        guard end >= 0 else { throw .truncated(at: 0) }
+        var sequence: UInt64 = 0
+        for offset in start..<last {
+            sequence = sequence << 8 | UInt64(bytes.integer(at: offset, UInt8.self) ?? 0)
+        }
+        // Acknowledgments repeat the number as a varint.
+        guard sequence < 1 << 62 else { throw .overLimit(sequence, at: start) }
+        let topic: UInt64 = end < start ? bytes.integer(at: end) ?? 0 : 0
+        let flags: Flags = Flags(rawValue: bits & (topicFlag - 1))
+        return (Envelope(flags: flags, sequence: sequence, topic: topic), end)
     }
 
     package var encoded: ShortBytes {
         var bytes: ShortBytes = ShortBytes()
-        bytes.append(flags.rawValue | (topic == 0 ? 0 : Self.topicFlag))
-        bytes.append(variable: sequence)
         for index in 0..<(topic == 0 ? 0 : 8) {
             bytes.append(UInt8(truncatingIfNeeded: topic >> (8 * index)))
         }
+        let highest: Int = (63 - (sequence | 1).leadingZeroBitCount) / 8
+        for index in 0...highest {
+            bytes.append(UInt8(truncatingIfNeeded: sequence &>> (8 * (highest - index))))
+        }
+        bytes.append(
+            flags.rawValue | (topic == 0 ? 0 : Self.topicFlag) | UInt8(highest) << Self.sizeShift
+        )
         return bytes
     }
 }

@@ -4,7 +4,7 @@ package import MeshWire
 ///
 /// It is a transport message of its own, so that it survives the expiry of any of them.
 package struct StateMarker: Hashable, Sendable {
-    /// The first byte, which no ``Envelope`` begins with.
+    /// The last byte, which no ``Envelope`` ends with.
     static let code: UInt8 = 0x10
 
     package let position: Position
@@ -13,15 +13,15 @@ package struct StateMarker: Hashable, Sendable {
 
     package init(decoding bytes: [UInt8]) throws(WireError) {
         var reader: ByteReader = ByteReader(bytes.raw)
-        guard try reader.read(UInt8.self) == Self.code else { throw .invalid(at: 0) }
         position = try reader.readPosition()
+        guard try reader.read(UInt8.self) == Self.code else { throw .invalid(at: reader.offset) }
         try reader.finish()
     }
 
     package var encoded: [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 25)
-        writer.write(Self.code)
         writer.write(position)
+        writer.write(Self.code)
         return writer.bytes
     }
 }

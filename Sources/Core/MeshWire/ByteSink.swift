@@ -79,9 +79,9 @@ extension Array<UInt8>: ByteSink {}
     }
 }
 
-/// Up to 24 bytes without an allocation, for the header of a message.
+/// Up to 24 bytes without an allocation, for the trailer of a message.
 @usableFromInline
-package struct ShortBytes: ByteSink, BitwiseCopyable, Sendable {
+package struct ShortBytes: BitwiseCopyable, Sendable {
     /// The bytes in memory order.
     @usableFromInline var words: (UInt64, UInt64, UInt64) = (0, 0, 0)
     @usableFromInline package internal(set) var count: Int = 0
@@ -110,14 +110,5 @@ package struct ShortBytes: ByteSink, BitwiseCopyable, Sendable {
             words.2 |= bits
         }
         count += 1
-    }
-
-    @inlinable
-    package mutating func append(variable value: UInt64) {
-        let size: Int = VariableInteger.byteCount(value)
-        let word: UInt64 = value | UInt64(size.trailingZeroBitCount) &<< (8 &* size &- 2)
-        for index in (0..<size).reversed() {
-            append(UInt8(truncatingIfNeeded: word &>> (8 &* index)))
-        }
     }
 }

@@ -38,7 +38,7 @@ final class Inbox {
         _ message: inout ReceivedMessage,
         from peer: Peer
     ) throws(WireError) -> IncomingStream? {
-        guard message.bytes.first != StateMarker.code else {
+        guard message.bytes.last != StateMarker.code else {
             try receiveMarker(message, from: peer)
             return nil
         }

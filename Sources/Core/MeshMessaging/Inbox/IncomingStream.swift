@@ -12,22 +12,13 @@ final class IncomingStream {
 
         @inline(__always)
         init(_ bytes: consuming [UInt8], key: UInt64) throws(WireError) {
-            let start: Int
-            (envelope, start) = try Self.readEnvelope(bytes.raw)
-            let size: Int = bytes.count - start
+            let size: Int
+            (envelope, size) = try Envelope.read(from: bytes.raw)
+            // One by one is the quickest way to remove a few bytes.
+            while bytes.count > size { bytes.removeLast() }
             self.key = key
-            payloads = try Payloads(
-                consume bytes,
-                after: start,
-                isRow: envelope.flags.contains(.multiple)
-            )
+            payloads = try Payloads(consume bytes, isRow: envelope.flags.contains(.multiple))
             cost = FlowControl.cost(bytes: size, messages: payloads.count)
-        }
-
-        private static func readEnvelope(_ bytes: RawSpan) throws(WireError) -> (Envelope, end: Int)
-        {
-            var reader = ByteReader(bytes)
-            return (try Envelope(reading: &reader), reader.offset)
         }
     }
 

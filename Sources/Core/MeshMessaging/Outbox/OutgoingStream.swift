@@ -286,7 +286,7 @@ final class OutgoingStream {
             )
         }
         let token: SendToken = try endpoint.send(
-            head: send.parts[index].envelope,
+            trailer: send.parts[index].envelope,
             send.parts[index].body.bytes,
             on: channel,
             to: process.nodeID,

@@ -122,17 +122,17 @@ package final class Connection {
     /// Takes no more messages on a channel; its reliable messages and `latest` values still arrive.
     package func closeChannel(_ number: ChannelNumber) { lanes.close(number) }
 
-    /// Queues `head` and `message` as one message; several connections can share the second part.
+    /// Queues `message` and `trailer` as one message; several connections can share the first part.
     ///
     /// Nothing is queued if it throws.
     package func send(
-        head: ShortBytes = ShortBytes(),
+        trailer: ShortBytes = ShortBytes(),
         _ message: [UInt8],
         on channel: ChannelNumber,
         options: SendOptions = .reliable,
         now: Instant
     ) throws(SendError) -> SendToken {
-        try lanes.send(head: head, message, on: channel, options: options, now: now)
+        try lanes.send(trailer: trailer, message, on: channel, options: options, now: now)
     }
 
     /// Withdraws a message, unless it has ended already.

@@ -378,9 +378,9 @@ package struct Endpoint: ~Copyable {
         table.connected(peer)?.wake().closeChannel(channel)
     }
 
-    /// Queues `head` and `message` as one message for the next poll; recipients can share the second part.
+    /// Queues `message` and `trailer` as one message for the next poll; recipients can share the first part.
     package mutating func send(
-        head: ShortBytes = ShortBytes(),
+        trailer: ShortBytes = ShortBytes(),
         _ message: [UInt8],
         on channel: ChannelNumber,
         to peer: NodeID,
@@ -391,7 +391,7 @@ package struct Endpoint: ~Copyable {
         if options.lane == .fast || options.expires != nil { found.wake() }
         do {
             return try found.wakeForTraffic().send(
-                head: head,
+                trailer: trailer,
                 message,
                 on: channel,
                 options: options,

@@ -107,7 +107,7 @@ final class Lanes: RecoveryObserver {
     }
 
     func send(
-        head: ShortBytes,
+        trailer: ShortBytes,
         _ bytes: [UInt8],
         on number: ChannelNumber,
         options: SendOptions,
@@ -117,10 +117,16 @@ final class Lanes: RecoveryObserver {
         let token = SendToken(channel: number, number: nextToken)
         switch options.lane {
         case .reliable:
-            try sender.send(head: head, bytes, token: nextToken, on: channel, options: options)
+            try sender.send(
+                trailer: trailer,
+                bytes,
+                token: nextToken,
+                on: channel,
+                options: options
+            )
         case .fast:
             try fastSender.send(
-                head.count == 0 ? bytes : head.bytes + bytes,
+                trailer.count == 0 ? bytes : bytes + trailer.bytes,
                 as: token,
                 options: options,
                 now: now

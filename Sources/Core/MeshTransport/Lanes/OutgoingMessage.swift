@@ -19,21 +19,21 @@ struct OutgoingMessage {
     static let overhead: Int = 64
 
     let token: UInt64
-    /// The size of the head and the bytes together.
+    /// The size of the bytes and the trailer together.
     let byteCount: Int
     /// The bytes before this offset have left at least once.
     var sentOffset: Int = 0
     private var bytes: [UInt8]?
     private(set) var ranges: Ranges?
-    private let head: ShortBytes
+    private let trailer: ShortBytes
     let (isOrdered, acknowledgesAtOnce, reportsOutcome): (Bool, Bool, Bool)
     var state: State = .live
     /// Whether its channel lists it for retransmission.
     var isListed: Bool = false
 
     @inline(__always)
-    init(token: UInt64, head: ShortBytes, bytes: consuming [UInt8], options: SendOptions) {
-        (self.token, self.head, byteCount) = (token, head, head.count + bytes.count)
+    init(token: UInt64, trailer: ShortBytes, bytes: consuming [UInt8], options: SendOptions) {
+        (self.token, self.trailer, byteCount) = (token, trailer, trailer.count + bytes.count)
         self.bytes = consume bytes
         (isOrdered, acknowledgesAtOnce) = (options.isOrdered, options.acknowledgesAtOnce)
         reportsOutcome = options.reportsOutcome
@@ -45,8 +45,8 @@ struct OutgoingMessage {
         ranges.map { $0.isEmptyLost || !$0.lost.isEmpty } ?? false
     }
 
-    /// The head and the bytes of a live message.
-    var payload: [UInt8] { head.count == 0 ? bytes ?? [] : head.bytes + (bytes ?? []) }
+    /// The bytes and the trailer of a live message.
+    var payload: [UInt8] { trailer.count == 0 ? bytes ?? [] : (bytes ?? []) + trailer.bytes }
 
     /// Appends a MESSAGE frame with as much of `range` as fits, and returns that part, or `nil` if it is below `least`.
     ///
@@ -71,16 +71,13 @@ struct OutgoingMessage {
             range = range.prefix(payload)
         }
         header.encode(length: range.count, into: &packet.bytes)
-        if range.lowerBound < head.count {
-            head.withBytes {
-                packet.bytes.append(contentsOf: $0.extracting(range.clamped(to: 0..<$0.byteCount)))
-            }
+        let end: Int = byteCount - trailer.count
+        if range.lowerBound < end, let bytes {
+            packet.bytes.append(contentsOf: bytes.raw.extracting(range.clamped(to: 0..<end)))
         }
-        if range.upperBound > head.count, let bytes {
-            let start: Int = max(range.lowerBound - head.count, 0)
-            packet.bytes.append(
-                contentsOf: bytes.raw.extracting(start..<range.upperBound - head.count)
-            )
+        if range.upperBound > end {
+            let part: Range<Int> = max(range.lowerBound - end, 0)..<range.upperBound - end
+            trailer.withBytes { packet.bytes.append(contentsOf: $0.extracting(part)) }
         }
         return range
     }

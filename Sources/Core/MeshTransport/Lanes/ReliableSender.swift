@@ -87,13 +87,13 @@ final class ReliableSender {
 
     @inline(__always)
     func send(
-        head: ShortBytes,
+        trailer: ShortBytes,
         _ bytes: [UInt8],
         token: UInt64,
         on channel: OutgoingChannel,
         options: SendOptions
     ) throws(SendError) {
-        let size: Int = head.count + bytes.count
+        let size: Int = trailer.count + bytes.count
         guard size <= peerMessageBytes else { throw .tooLarge(size: size, limit: peerMessageBytes) }
         // An empty queue takes a message of any size.
         let cost: Int = size + OutgoingMessage.overhead
@@ -113,7 +113,7 @@ final class ReliableSender {
         channel.queuedCost += cost
         queuedCost += cost
         channel.messages.append(
-            OutgoingMessage(token: token, head: head, bytes: bytes, options: options)
+            OutgoingMessage(token: token, trailer: trailer, bytes: bytes, options: options)
         )
         counts.messages += 1
         schedule(channel)
