@@ -41,6 +41,16 @@ struct InstrumentTests {
         }
     }
 
+    @Test("a path below 1,200 bytes carries a large write, and peers and doctor name it")
+    func narrowPath() throws {
+        try withRoom { ada, _ in
+            try ada.shell("huddle fault set 'mtu 700B' --direction both")
+            try ada.shell("huddle values set notes \(String(repeating: "x", count: 15_000))")
+            try ada.eventually("huddle peers | grep 'ben: the path drops 1,200-byte datagrams'")
+            #expect(try ada.run("doctor").output.contains("split at 548 bytes"))
+        }
+    }
+
     @Test("ping counts the fast probes that a link drops, and exits with 4 if all are lost")
     func loss() throws {
         try withRoom { ada, _ in

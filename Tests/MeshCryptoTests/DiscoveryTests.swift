@@ -101,7 +101,7 @@ struct DiscoveryTests {
             + fill(0, 36)
         #expect(bytes == expected)
         #expect(try InviteBeacon(bytes: bytes) == beacon)
-        #expect(InviteBeacon.version(bytes: bytes) == 6)
+        #expect(InviteBeacon.version(bytes: bytes) == 7)
         for offset in Array(0..<8) + Array(28..<64) {
             var damaged = bytes
             damaged[offset] ^= 0x40

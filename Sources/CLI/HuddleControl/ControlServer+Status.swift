@@ -203,7 +203,8 @@ extension ControlServer {
                 bytesReceived: figures?.bytesReceived,
                 datagramsLost: figures?.packetsLost,
                 retransmittedBytes: figures?.retransmittedBytes,
-                cipher: link?.cipher
+                cipher: link?.cipher,
+                datagramBytes: figures?.datagramBytes
             )
         }
         let offline: [MemberKey] = directory.entries.filter(\.isOffline).map {

@@ -1,3 +1,4 @@
+import MeshWire
 package import Huddle
 
 /// The response to `status`.
@@ -148,4 +149,12 @@ package struct PeerInfo: Codable, Sendable {
     package var datagramsLost: UInt64?
     package var retransmittedBytes: UInt64?
     package var cipher: String?
+    /// The size of the datagrams in use; below 1,200 if the path drops larger ones.
+    package var datagramBytes: Int?
+
+    /// Explains that packets to this peer are split, if they are.
+    package var narrowPath: String? {
+        guard let datagramBytes, datagramBytes < Limits.datagramFloorBytes else { return nil }
+        return "the path drops 1,200-byte datagrams, so packets are split at \(datagramBytes) bytes"
+    }
 }

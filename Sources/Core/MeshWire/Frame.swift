@@ -135,6 +135,8 @@ extension Frame {
         package static let parity: UInt8 = 0x1c
         package static let control: UInt8 = 0x20
         package static let relay: UInt8 = 0x21
+        /// Part of a split packet; it fills its datagram, and is never a ``Frame``.
+        package static let piece: UInt8 = 0x22
     }
 
     /// Bytes of an AUTH frame after its type (`10-security.md` §4).

@@ -232,6 +232,11 @@ enum DoctorCommand {
         guard peer.state == "connected", let address = peer.address else {
             return Finding("peers", "\(peer.name): \(peer.state)", .warning, fix: fix)
         }
+        if let cause = peer.narrowPath {
+            let fix: String =
+                "for full speed, raise the MTU of the links and tunnels on the way to 1280"
+            return Finding("peers", "\(peer.name): \(cause)", .warning, fix: fix)
+        }
         let delay: String = peer.rttMilliseconds.map { ", \(decimals($0, 1)) ms" } ?? ""
         let multicast: String = peer.isDiscovered == false ? "; no multicast received from it" : ""
         return Finding("peers", "\(peer.name): direct at \(address)\(delay)\(multicast)")

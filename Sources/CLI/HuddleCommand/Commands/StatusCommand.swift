@@ -181,6 +181,9 @@ enum PeersCommand {
             let key: String = String(member.fingerprint.printable.prefix(8))
             grid.add([" ", member.name.printable, key, "-", "offline", "-", "-", "-", "-"])
         }
-        return grid.text
+        let notes: [String] = answer.peers.compactMap { peer in
+            peer.narrowPath.map { "\(peer.name.printable): \($0)" }
+        }
+        return ([grid.text] + notes).joined(separator: "\n")
     }
 }

@@ -37,6 +37,7 @@ final class SendRate {
     private(set) var round: UInt64 = 0
     private(set) var smoothedRoundTrip: Nanoseconds = RoundTripEstimator.initial
     private var minimumRoundTrip: Nanoseconds = RoundTripEstimator.initial
+    private(set) var narrowPath: NarrowPathDetector = NarrowPathDetector()
     private var path: PathSearch = PathSearch()
     private var congestion: Drift
     private var background: Drift
@@ -81,6 +82,7 @@ final class SendRate {
         (figures.windowBytes, figures.inFlightBytes) = (congestion.window, inFlight.all)
         (figures.datagramBytes, figures.blackHoles) = (datagramBytes, blackHoles)
         figures.deliveryRate = average.rate
+        if narrowPath.isConfirmed { figures.datagramBytes = NarrowPathDetector.datagramBytes }
     }
 
     /// Forgets what was learned about the path.
@@ -89,6 +91,7 @@ final class SendRate {
         let fresh: SendRate = SendRate(now: now)
         (path, packetBytes, pacer) = (fresh.path, fresh.packetBytes, fresh.pacer)
         (congestion, background) = (fresh.congestion, fresh.background)
+        narrowPath = fresh.narrowPath
         (smoothedRoundTrip, minimumRoundTrip) = (fresh.smoothedRoundTrip, fresh.minimumRoundTrip)
     }
 
@@ -127,6 +130,9 @@ final class SendRate {
     /// Returns the datagram size to probe now, up to `maximum`, if there is one.
     func takePathProbe(maximum: Int, now: Instant) -> Int? {
         guard allowsData else { return nil }
+        guard !narrowPath.isNarrow else {
+            return narrowPath.takeProbe(now: now) ? Limits.datagramFloorBytes : nil
+        }
         let size: Int? = path.probe(maximum: maximum, rate: sizingRate, now: now)
         path.isResting = size == nil
         return size
@@ -183,7 +189,8 @@ final class SendRate {
         }
         if !wasLost { land(packet) }
         path.arrived(bytes, sent: packet.time)
-        if packet.isPathProbe { path.probeArrived(bytes) }
+        if packet.isPathProbe, bytes > Limits.datagramFloorBytes { path.probeArrived(bytes) }
+        if !packet.isSplit { narrowPath.didArrive(bytes, sentAt: packet.time) }
     }
 
     /// Counts a loss as a possible sign of congestion.
@@ -197,11 +204,18 @@ final class SendRate {
     /// Takes a lost packet out of flight, and considers whether it was too large for the path.
     func didLose(_ packet: SentPacket, now: Instant) {
         land(packet)
-        if packet.isPathProbe {
-            path.probeLost(packet.byteCount, loss: congestion.loss, now: now)
-        } else if path.lost(packet.byteCount, sent: packet.time, loss: congestion.loss) {
+        guard !packet.isSplit else { return }
+        if !packet.isPathProbe {
+            narrowPath.didLose(packet.byteCount, sentAt: packet.time, now: now)
+            guard path.lost(packet.byteCount, sent: packet.time, loss: congestion.loss) else {
+                return
+            }
             blackHoles += 1
             resizePackets()
+        } else if packet.byteCount > Limits.datagramFloorBytes {
+            path.probeLost(packet.byteCount, loss: congestion.loss, now: now)
+        } else {
+            narrowPath.didLoseProbe(now: now)
         }
     }
 

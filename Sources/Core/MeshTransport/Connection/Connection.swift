@@ -29,6 +29,9 @@ package final class Connection {
     private var sent: (packets: UInt64, bytes: UInt64) = (0, 0)
     private var (lastHeard, lastSent): (Instant, Instant)
     private var isPingOwed: Bool = false
+    private var (splitter, joiner): (PacketSplitter, PacketJoiner) = (
+        PacketSplitter(), PacketJoiner()
+    )
 
     /// Creates a connection without keys; ``adopt(space:resumed:now:)`` comes next.
     ///
@@ -214,6 +217,10 @@ package final class Connection {
     func build(space identifier: UInt32, number: UInt64, now: Instant) -> Bool {
         guard !isClosed, let index = recovery.index(of: identifier) else { return false }
         let isCurrent: Bool = identifier == recovery.currentSpace
+        if splitter.hasPieces {
+            if isCurrent { finishPiece(number: number, in: recovery.spaces[index], now: now) }
+            return isCurrent
+        }
         guard
             recovery.spaces[index].incoming.deadline <= now
                 || isCurrent && (lanes.hasWork || isPingOwed || rate.isSearchingPath)
@@ -222,18 +229,48 @@ package final class Connection {
             return false
         }
         let space: PacketSpace = recovery.spaces[index]
-        // Repeated probes are small, in case the path has stopped carrying large datagrams.
-        packet.begin(
-            capacity: recovery.timeoutCount < 2 ? rate.packetBytes : PacketBuilder.floorBytes
-        )
+        let splits: Bool =
+            isCurrent
+            && (rate.narrowPath.isNarrow || recovery.isProbing && recovery.isStalled(now: now))
+        packet.begin(capacity: capacity(splitting: splits))
         guard fill(space, isCurrent: isCurrent, now: now) else { return false }
         packet.pad()
-        sent = (sent.packets + 1, sent.bytes + UInt64(packet.count))
-        lastSent = now
+        if splits, packet.count > PacketSplitter.capacity, !packet.isPathProbe {
+            packet.bytes.withBytes { splitter.begin($0) }
+            finishPiece(number: number, in: space, now: now)
+        } else {
+            didBuild(now: now)
+            record(number: number, in: space, now: now)
+        }
+        return true
+    }
+
+    private func capacity(splitting: Bool) -> Int {
+        // A peer that waits for SETTINGS to tell a new connection from an old one joins no pieces.
+        if splitting, !lanes.areSettingsAcknowledged { return PacketSplitter.capacity }
+        // Repeated probes are small, in case the path has stopped carrying large datagrams.
+        return splitting || recovery.timeoutCount >= 2 ? PacketBuilder.floorBytes : rate.packetBytes
+    }
+
+    /// Puts the next piece into ``packet``; the whole packet takes the number of its last.
+    private func finishPiece(number: UInt64, in space: PacketSpace, now: Instant) {
+        packet.splitCount = splitter.writeNext(into: &packet.bytes)
+        didBuild(now: now)
+        if splitter.hasPieces {
+            space.use(number)
+        } else {
+            record(number: number, in: space, now: now)
+        }
+    }
+
+    private func didBuild(now: Instant) {
+        (sent, lastSent) = ((sent.packets + 1, sent.bytes + UInt64(packet.count)), now)
+    }
+
+    private func record(number: UInt64, in space: PacketSpace, now: Instant) {
         recovery.didSend(packet, number: number, in: space, now: now)
         // A second probe leaves even if there is nothing to retransmit.
         if packet.isAckEliciting { isPingOwed = recovery.isProbing }
-        return true
     }
 
     private func fill(_ space: PacketSpace, isCurrent: Bool, now: Instant) -> Bool {
@@ -252,7 +289,13 @@ package final class Connection {
                 packet.frames.append(.acknowledgment(largest: acknowledgment.ranges[0].upperBound))
             }
             lanes.write(into: packet, recovery: recovery, now: now)
-            if isPingOwed, !packet.isAckEliciting { _ = packet.append(.ping) }
+            if !packet.isAckEliciting,
+                isPingOwed
+                    || packet.count > PacketSplitter.capacity && packet.hasContent
+                        && rate.narrowPath.wantsProof(now: now)
+            {
+                _ = packet.append(.ping)
+            }
         }
         guard packet.hasContent || hasAcknowledgment && space.incoming.deadline <= now else {
             return false
@@ -263,7 +306,8 @@ package final class Connection {
 
     /// While the peer is silent, the loss of a probe would say nothing about its size.
     private func writePathProbe(now: Instant) -> Bool {
-        guard rate.isSearchingPath, recovery.timeoutCount == 0, recovery.roundTrip.hasSample,
+        guard rate.isSearchingPath || rate.narrowPath.isNarrow, recovery.timeoutCount == 0,
+            recovery.roundTrip.hasSample,
             lanes.areSettingsAcknowledged,
             let size = rate.takePathProbe(
                 maximum: min(configuration.datagramBytes, peerDatagramBytes),
@@ -290,6 +334,26 @@ package final class Connection {
         guard !isClosed else { return }
         let space: PacketSpace = open(identifier)
         guard !space.incoming.contains(number) else { return }
+        guard content.first == Frame.Kind.piece else {
+            return try dispatch(content, in: space, number: number, now: now)
+        }
+        let outcome: PacketJoiner.Outcome
+        do {
+            outcome = try joiner.receive(content, space: identifier, number: number)
+        } catch {
+            throw .malformed(error)
+        }
+        if !outcome.isLast { space.incoming.record(number, delay: nil, now: now) }
+        guard let (whole, last) = outcome.packet else { return }
+        try dispatch(whole.raw, in: space, number: last, now: now)
+    }
+
+    private func dispatch(
+        _ content: RawSpan,
+        in space: PacketSpace,
+        number: UInt64,
+        now: Instant
+    ) throws(ProtocolViolation) {
         var (isAckEliciting, isUrgent, isRefused): (Bool, Bool, Bool) = (false, false, false)
         var reader = ByteReader(content)
         while reader.remaining > 0, !isClosed {

@@ -21,6 +21,8 @@ final class PacketBuilder {
     /// The frames whose acknowledgment or loss is to be reported.
     var frames: Ring<SentFrame> = Ring()
     var isBackground: Bool = false
+    /// The size of the whole packet, if ``bytes`` holds only its last piece.
+    var splitCount: Int?
     private(set) var capacity: Int = 0
     private(set) var isAckEliciting: Bool = false
     /// Whether the packet is worth sending even if no acknowledgment is due.
@@ -37,7 +39,7 @@ final class PacketBuilder {
         while !frames.isEmpty { frames.dropFirst() }
         self.capacity = capacity
         (isAckEliciting, hasContent, needsPadding) = (false, false, true)
-        (isBackground, isPathProbe) = (false, false)
+        (isBackground, isPathProbe, splitCount) = (false, false, nil)
     }
 
     /// Appends a frame, and returns whether it fit.

@@ -37,6 +37,12 @@ final class LossRecovery<Observer: RecoveryObserver> {
     var isProbing: Bool { probesAllowed > 0 }
     var probeTimeout: Nanoseconds { roundTrip.probeTimeout(peerDelay: peerDelay) }
 
+    /// Whether probes have gone unanswered for so long that their size may be the cause.
+    func isStalled(now: Instant) -> Bool {
+        unacknowledgedSince.map { now.since($0) > max(200 * .millisecond, 4 * probeTimeout) }
+            ?? false
+    }
+
     func report(into figures: inout TransportStatistics) {
         if roundTrip.hasSample {
             (figures.roundTrip, figures.jitter) = (
@@ -100,7 +106,7 @@ final class LossRecovery<Observer: RecoveryObserver> {
         guard packet.isAckEliciting else { return }
         if unacknowledgedSince == nil, !packet.isPathProbe { unacknowledgedSince = now }
         if probesAllowed > 0 { probesAllowed -= 1 }
-        let byteCount: Int = rate.overhead.datagramBytes(for: packet.count)
+        let byteCount: Int = rate.overhead.datagramBytes(for: packet.splitCount ?? packet.count)
         let stamp: SendRate.Stamp = rate.didSend(
             byteCount,
             isBackground: packet.isBackground,

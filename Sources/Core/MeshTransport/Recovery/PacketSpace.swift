@@ -13,6 +13,8 @@ struct SentPacket: Sendable, BitwiseCopyable {
     let (firstFrame, frameCount): (Int, Int)
     /// Whether it tests a datagram size, so that its loss does not signal congestion.
     let isPathProbe: Bool
+    /// Whether it left in pieces, so that it says nothing about the size that the path carries.
+    let isSplit: Bool
     var state: State = .inFlight
     /// Whether a probe has carried its frames again.
     var wasProbed: Bool = false
@@ -70,7 +72,8 @@ final class PacketSpace {
                 stamp: stamp,
                 firstFrame: firstFrame + frames.count,
                 frameCount: packet.frames.count,
-                isPathProbe: packet.isPathProbe
+                isPathProbe: packet.isPathProbe,
+                isSplit: packet.splitCount != nil
             )
         )
         while !packet.frames.isEmpty { frames.append(packet.frames.removeFirst()) }
