@@ -78,7 +78,7 @@ def download(stack: ExitStack, controller: str, folder: Path, port: int, relay: 
 
 
 def trial(options: argparse.Namespace, workload: str, name: str, link: Link, seed: int) -> list[float]:
-    """Returns the p99 and p99.9 delays and the bytes sent per byte of a stream, or the Mbit/s of a transfer."""
+    """Returns a stream's p99 and p99.9 delays and bytes sent per byte, or the Mbit/s of a transfer."""
     port, relay = next(PORTS), next(PORTS)
     seconds = STREAM_SECONDS if workload == "stream" else BULK_SECONDS
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
@@ -98,7 +98,8 @@ def trial(options: argparse.Namespace, workload: str, name: str, link: Link, see
     if workload == "bulk":
         return [result["bytes"] * 8e-6 / seconds]
     delays = sorted(result["delays"])
-    return [delays[len(delays) * 99 // 100], delays[len(delays) * 999 // 1000], result["sent"] / (200 * len(delays))]
+    percentiles = [delays[len(delays) * permille // 1000] for permille in (990, 999)]
+    return [*percentiles, result["sent"] / (200 * len(delays))]
 
 
 def measure(options: argparse.Namespace, seed: int) -> dict[Link, list[float]]:

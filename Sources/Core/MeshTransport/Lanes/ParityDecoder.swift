@@ -13,8 +13,8 @@ final class ParityDecoder {
     static let messageLimit: Int = 128
     static let frameLimit: Int = 32
 
-    private var messages: [Key: ParityMessage] = [:]
-    /// The keys of ``messages``, oldest first.
+    private var history: [Key: ParityMessage] = [:]
+    /// The keys of ``history``, oldest first.
     private var order: Ring<Key> = Ring()
     /// The frames that cover several missing messages and no others, oldest first.
     private var unsolved: [ParityFrame] = []
@@ -25,7 +25,7 @@ final class ParityDecoder {
 
     /// The payload bytes of the messages and frames that are held.
     var heldBytes: Int {
-        messages.values.reduce(0) { $0 + $1.bytes.count }
+        order.elements.reduce(0) { $0 + (history[$1]?.bytes.count ?? 0) }
             + unsolved.reduce(0) { $0 + $1.bytes.count }
     }
 
@@ -49,7 +49,7 @@ final class ParityDecoder {
     func receive(_ frame: ParityFrame) throws(ProtocolViolation) -> [ParityMessage] {
         messagesSinceParity = 0
         let known: [ParityMessage] = frame.covered.compactMap {
-            messages[Key(channel: frame.channel, sequence: $0)]
+            history[Key(channel: frame.channel, sequence: $0)]
         }
         guard known.count < frame.mask.nonzeroBitCount else { return [] }
         var reduced: ParityFrame = frame
@@ -85,10 +85,10 @@ final class ParityDecoder {
 
     private func remember(_ message: ParityMessage) {
         let key: Key = Key(channel: message.channel, sequence: message.sequence)
-        guard messages.updateValue(message, forKey: key) == nil else { return }
+        guard history.updateValue(message, forKey: key) == nil else { return }
         order.append(key)
-        if order.count > Self.messageLimit { messages[order.removeFirst()] = nil }
-        assert(messages.count == order.count)
+        if order.count > Self.messageLimit { history[order.removeFirst()] = nil }
+        assert(history.count == order.count)
     }
 
     private static func remove(

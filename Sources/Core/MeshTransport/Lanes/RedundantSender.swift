@@ -8,6 +8,7 @@ struct RedundantSender {
     /// With so few messages in flight, parity has nothing to combine.
     static let sparseMessages: Int = 2
     /// With up to this many, later packets reveal a loss too slowly, so messages are retried on a timer.
+    ///
     /// Such a stream gets copies on a short path, or if it cannot have parity.
     static let thinMessages: Int = 8
     /// The round trip below which a path is short.
