@@ -1,4 +1,5 @@
 import Foundation
+import MeshCrypto
 import Testing
 
 @Suite("What `huddle bench` prints of the lanes", .serialized, .timeLimit(.minutes(4)))

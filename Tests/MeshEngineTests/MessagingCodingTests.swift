@@ -66,6 +66,20 @@ struct MessagingCodingTests {
         }
     }
 
+    @Test(
+        "an envelope is read back from the end of its message",
+        arguments: [0, 1, 255, 256, 1 << 32, 1 << 62 - 1] as [UInt64],
+        [0, 1, .max] as [UInt64]
+    )
+    func envelope(sequence: UInt64, topic: UInt64) throws {
+        let envelope = Envelope(flags: .receipt, sequence: sequence, topic: topic)
+        let bytes = [0x10, 0xff] + envelope.encoded.bytes
+        let (decoded, payloadBytes) = try Envelope.read(from: bytes.raw)
+        #expect(decoded == envelope && payloadBytes == 2)
+        let cut = Array(bytes.dropFirst(3))
+        #expect(throws: WireError.self) { _ = try Envelope.read(from: cut.raw) }
+    }
+
     @Test("each message decodes to its original, and mutations never trap")
     func roundTrip() throws {
         let originals: [String: AnyHashable] = [

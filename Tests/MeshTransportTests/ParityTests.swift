@@ -54,7 +54,12 @@ struct ParityTests {
         for (index, size) in sizes.enumerated() {
             let bytes = pattern(index, size - 1)
             channel.messages.append(
-                OutgoingMessage(token: UInt64(index), head: head, bytes: bytes, options: .reliable)
+                OutgoingMessage(
+                    token: UInt64(index),
+                    trailer: head,
+                    bytes: bytes,
+                    options: .reliable
+                )
             )
             packet.begin(capacity: 2000)
             let hasStarted = channel.startNext(for: packet, credit: &credit)

@@ -55,14 +55,13 @@ struct RingTests {
         arguments: [0, 63, 64, 16383, 16384, 1 << 30 - 1, 1 << 30, 1 << 62 - 1]
     )
     func varint(value: UInt64) throws {
-        var (array, short) = ([UInt8](), ShortBytes())
+        var array: [UInt8] = []
         var cursor = ByteCursor()
         cursor.reset(capacity: VariableInteger.byteCount(value))
         array.append(variable: value)
-        short.append(variable: value)
         cursor.append(variable: value)
         let written = cursor.withBytes { $0.copied }
-        #expect(short.bytes == array && written == array)
+        #expect(written == array)
         var reader = ByteReader(array.raw)
         let read = try reader.readVariable()
         #expect(read == value)
