@@ -45,6 +45,10 @@ import Testing
             $0.distribution = .normal
             $0.keepsOrder = true
         },
+        Row("outage 5ms every 100ms police 10000000bit/s burst 60000B") {
+            $0.outage = OutagePattern(length: .milliseconds(5), interval: .milliseconds(100))
+            $0.policer = Policer(bitsPerSecond: 10_000_000, burstBytes: 60_000)
+        },
         Row("reorder 10% by 20ms") {
             $0.reorder = 0.1
             $0.reorderBy = .milliseconds(20)
@@ -76,6 +80,9 @@ import Testing
             ("loss random 5%", "loss 5%"), ("loss 0 delay 0", ""),
             ("mtu 1280 loss 5 duplicate 1.5", "mtu 1280B loss 5% duplicate 1.5%"),
             ("loss gemodel 1% 10% 70% 0.1%", "ge 1%/10%/70%/0.1%"),
+            ("every 1s outage 20ms", "outage 20ms every 1s"), ("outage 0 every 1s", ""),
+            ("burst 15kB police 2mbit", "police 2000000bit/s burst 15000B"),
+            ("police 2mbit", "police 2000000bit/s burst 65536B"),
             ("loss gemodel 10%", "ge 10%/90%/100%/0%"),
             ("\u{feff}Loss: 5 %;\r\nDELAY\u{a0}20 MS ± 5 ms", "loss 5% delay 20ms jitter 5ms"),
             ("sudo tc qdisc add dev eth0 root netem delay 1s", "delay 1s"),
@@ -123,6 +130,10 @@ import Testing
             ("loss_burst 3", "needs `loss`"), ("bits 65", "64"), ("queue infinite", "40ms"),
             ("delay nanms", "40ms"), ("delay 1e9s", "40ms"), ("dist gamma", "pareto"),
             ("ge 1%", "p/r/h/k"), ("ge 0%/0%", "p/r/h/k"), ("banana", "valid keywords are"),
+            ("outage 5ms", "every 100ms"), ("every 1s", "outage 5ms"), ("outage 5", "5ms or"),
+            ("outage 1s every 1s", "longer interval"), ("outage 1s every 0", "longer interval"),
+            ("burst 60kB", "needs `police`"), ("police 1mbit burst 100B", "1500B"),
+            ("loss 5% burst 3", "loss_burst"), ("police 10", "10Mbit/s or"),
             ("loss 0,5%", "decimal point"), ("rate 10mbps", "bytes to tc"),
             ("loss 1", "100% or 1%"), ("loss 101", "over 100%"), ("rate 10", "10Mbit/s or"),
             ("queue 25", "25pkt or 25B or 25ms"), ("mtu 1.5", "1.5kB"), ("dealy 1ms", "delay?"),

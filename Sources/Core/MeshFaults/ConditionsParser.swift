@@ -24,6 +24,8 @@ package struct ConditionsParser {
     private var words: ArraySlice<String>
     private var keys: [String] = []
     private var burst: Double?
+    private var bucketBytes: Int?
+    private var outage: (length: Duration?, interval: Duration?) = (nil, nil)
 
     package init(_ text: some StringProtocol) throws(FaultSyntaxError) {
         words = try Self.split(String(text))[...]
@@ -33,6 +35,8 @@ package struct ConditionsParser {
         }
         while let word = words.popFirst()?.lowercased() { try read(Self.aliases[word] ?? word) }
         try applyBurst()
+        try applyBucket()
+        try applyOutage()
         review()
     }
 
@@ -58,6 +62,8 @@ package struct ConditionsParser {
         keys.append(key)
         switch key {
         case "down": conditions.isDown = true
+        case "outage": outage.length = try FaultUnits.time(value(of: key), key)
+        case "every": outage.interval = try FaultUnits.time(value(of: key), key)
         case "keep_order": conditions.keepsOrder = true
         case "loss": try readLoss()
         case "ge":
@@ -87,6 +93,9 @@ package struct ConditionsParser {
                 )
             }
             conditions.distribution = known
+        case "police":
+            conditions.policer = try Policer(bitsPerSecond: FaultUnits.rate(value(of: key), key))
+        case "burst": bucketBytes = try FaultUnits.size(value(of: key), key)
         case "rate": conditions.rateBitsPerSecond = try FaultUnits.rate(value(of: key), key)
         case "queue": conditions.queue = try FaultUnits.queue(value(of: key), key)
         case "limit":
@@ -148,6 +157,31 @@ package struct ConditionsParser {
             )
         }
         conditions.loss = chain
+    }
+
+    private mutating func applyBucket() throws(FaultSyntaxError) {
+        guard let bucketBytes else { return }
+        guard conditions.policer != nil, bucketBytes >= 1500 else {
+            throw FaultSyntaxError(
+                key: "burst",
+                reason: "needs `police` and at least 1500B, as in police 10Mbit/s burst 60kB; "
+                    + "for bursts of loss use loss_burst"
+            )
+        }
+        conditions.policer?.burstBytes = bucketBytes
+    }
+
+    private mutating func applyOutage() throws(FaultSyntaxError) {
+        if outage == (nil, nil) || outage.length == .zero { return }
+        guard let length = outage.length, let interval = outage.interval,
+            let pattern = OutagePattern(length: length, interval: interval)
+        else {
+            throw FaultSyntaxError(
+                key: outage.length == nil ? "every" : "outage",
+                reason: "needs a length and a longer interval, as in outage 5ms every 100ms"
+            )
+        }
+        conditions.outage = pattern
     }
 
     private mutating func review() {

@@ -21,9 +21,11 @@ extension LinkConditions {
 
     /// Every key, in the order of the pipeline, with an example of its value.
     package static let vocabulary: [(key: String, example: String)] = [
-        ("down", ""), ("mtu", "1280B"), ("loss", "5%"), ("loss_burst", "3"),
+        ("down", ""), ("outage", "5ms"), ("every", "100ms"), ("mtu", "1280B"),
+        ("loss", "5%"), ("loss_burst", "3"),
         ("ge", "1%/25%/100%/0%"), ("preset", "wifi-busy"), ("duplicate", "5%"), ("copies", "1"),
-        ("corrupt", "2%"), ("bits", "1"), ("rate", "10Mbit/s"), ("queue", "25pkt"),
+        ("corrupt", "2%"), ("bits", "1"), ("police", "10Mbit/s"), ("burst", "60kB"),
+        ("rate", "10Mbit/s"), ("queue", "25pkt"),
         ("limit", "25"), ("delay", "20ms"), ("rtt", "40ms"), ("jitter", "5ms"), ("dist", "normal"),
         ("keep_order", ""), ("reorder", "10%"), ("by", "5ms"),
     ]
@@ -34,6 +36,10 @@ extension LinkConditions: CustomStringConvertible {
     public var description: String {
         var words: [String] = []
         if isDown { words.append("down") }
+        if let outage {
+            words.append("outage \(FaultUnits.text(outage.length))")
+            words.append("every \(FaultUnits.text(outage.interval))")
+        }
         if let mtuBytes { words.append("mtu \(mtuBytes)B") }
         switch loss {
         case .none: break
@@ -46,6 +52,9 @@ extension LinkConditions: CustomStringConvertible {
         if copies != 1 { words.append("copies \(copies)") }
         if corrupt > 0 { words.append("corrupt \(FaultUnits.percent(corrupt))") }
         if corruptedBits != 1 { words.append("bits \(corruptedBits)") }
+        if let policer {
+            words.append("police \(policer.bitsPerSecond)bit/s burst \(policer.burstBytes)B")
+        }
         if let rateBitsPerSecond { words.append("rate \(rateBitsPerSecond)bit/s") }
         switch queue {
         case .automatic: break

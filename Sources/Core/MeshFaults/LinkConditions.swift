@@ -6,6 +6,8 @@
 public struct LinkConditions: Hashable, Sendable {
     /// Whether the link carries nothing at all; key `down`.
     public var isDown = false
+    /// Periods in which the link carries nothing; keys `outage`, `every`.
+    package var outage: OutagePattern?
     /// The largest UDP payload that passes, in bytes; larger ones vanish silently; key `mtu`.
     public var mtuBytes: Int?
     /// How datagrams are lost; keys `loss`, `loss_burst`, `ge`.
@@ -18,6 +20,8 @@ public struct LinkConditions: Hashable, Sendable {
     public var corrupt = 0.0
     /// How many bits of a corrupted datagram flip, 1 to 64; key `bits`.
     public var corruptedBits = 1
+    /// A token bucket in front of the link; keys `police`, `burst`.
+    package var policer: Policer?
     /// The capacity in bits per second; key `rate`.
     public var rateBitsPerSecond: Int64?
     /// How much may wait for the capacity; key `queue`.

@@ -47,9 +47,9 @@ package struct LinkCounters: Hashable, Sendable {
 
 /// The faults of one directed link: a datagram and `now` go in, timed deliveries come out.
 ///
-/// The stages stand in a fixed order: cut, loss, duplicate, corrupt, rate and queue, delay and
-/// jitter, reorder (`60-lab.md` §2.2). The verdicts are a pure function of the seed, the link's
-/// name, the datagrams so far and the conditions in force; no other link can change them.
+/// The stages stand in a fixed order: cut or outage, loss, duplicate, corrupt, policer, rate and
+/// queue, delay and jitter, reorder. The verdicts are a pure function of the seed, the link's
+/// name, the time, the datagrams so far and the conditions in force; no other link can change them.
 package struct LinkFaults: Sendable {
     /// What the link does; may change at any time.
     package var conditions: LinkConditions {
@@ -62,6 +62,7 @@ package struct LinkFaults: Sendable {
     private var ordinal: UInt64 = 0
     /// The state of the loss chain; `nil` until its first datagram draws it.
     private var isInBadState: Bool?
+    private var bucket: PolicerBucket = PolicerBucket()
     private var queue = RateQueue()
     private var lastDeparture = Instant(nanoseconds: .min)
 
@@ -93,7 +94,8 @@ package struct LinkFaults: Sendable {
         let ordinal = self.ordinal
         self.ordinal &+= 1
         counters.submitted &+= 1
-        if conditions.isDown || conditions.mtuBytes.map({ byteCount > $0 }) ?? false {
+        let isOut: Bool = conditions.outage?.covers(now, streams.outage) ?? false
+        if conditions.isDown || isOut || conditions.mtuBytes.map({ byteCount > $0 }) ?? false {
             counters.cut &+= 1
             return
         }
@@ -134,7 +136,7 @@ package struct LinkFaults: Sendable {
         }
     }
 
-    /// Carries one copy through the stages behind duplication; `nil` if the queue is full.
+    /// Carries one copy through the stages behind duplication; `nil` if the policer or queue drops it.
     private mutating func pass(
         _ ordinal: UInt64,
         copy: UInt64,
@@ -148,7 +150,9 @@ package struct LinkFaults: Sendable {
             delivery.flippedBits = flippedBits(streams, ordinal, byteCount)
             counters.corrupted &+= 1
         }
-        guard let sent = queue.pass(byteCount, now: now, conditions) else {
+        let conforms: Bool =
+            conditions.policer.map { bucket.admits(byteCount, under: $0, now: now) } ?? true
+        guard conforms, let sent = queue.pass(byteCount, now: now, conditions) else {
             counters.overflowed &+= 1
             return nil
         }
@@ -179,7 +183,7 @@ package struct LinkFaults: Sendable {
     /// The draw streams of one link, one a stage.
     private struct Streams: Sendable {
         var loss, lossStart, lossInState, duplicate, corrupt, corruptWhere, jitter,
-            reorder: DrawStream
+            reorder, outage: DrawStream
 
         init(seed: UInt64, from: String, to: String, incarnation: UInt32) {
             func stream(_ name: String) -> DrawStream {
@@ -193,6 +197,7 @@ package struct LinkFaults: Sendable {
             corruptWhere = stream("corrupt.where")
             jitter = stream("jitter")
             reorder = stream("reorder")
+            outage = stream("outage")
         }
 
         func copy(_ number: UInt64) -> Streams {

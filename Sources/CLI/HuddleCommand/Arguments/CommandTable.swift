@@ -425,7 +425,8 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "TEXT combines these settings, separated by spaces: loss 5%, loss_burst 3, "
                 + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
-                + "10Mbit/s, queue 25pkt, mtu 1280B, down. The syntax of tc-netem also works.",
+                + "10Mbit/s, queue 25pkt, police 10Mbit/s burst 60kB, outage 5ms every 100ms, "
+                + "mtu 1280B, down. The syntax of tc-netem also works.",
             "Conditions affect outgoing packets only, and a cut affects both directions, unless "
                 + "--direction is given. Cuts apply first, and otherwise the newest rule that "
                 + "matches a packet. 'list' shows each rule's number, and its requested and "

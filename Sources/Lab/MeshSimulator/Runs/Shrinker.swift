@@ -128,6 +128,8 @@ package struct Shrinker {
         let perfect = LinkConditions()
         let changes: [Change] = [
             { $0.loss = perfect.loss },
+            { $0.outage = perfect.outage },
+            { $0.policer = perfect.policer },
             { $0.duplicate = perfect.duplicate },
             { $0.corrupt = perfect.corrupt },
             { $0.rateBitsPerSecond = perfect.rateBitsPerSecond },
