@@ -29,6 +29,9 @@ struct Pacer: Hashable, Sendable {
 
     mutating func spend(_ bytes: Int) { tokens -= Double(bytes) }
 
+    /// Discards the tokens that were earned at a higher rate.
+    mutating func empty(now: Instant) { (tokens, filled) = (min(tokens, 0), max(filled, now)) }
+
     /// When a packet may leave again, a tick from now at the earliest.
     func opens(rate: Double, packetBytes: Int, now: Instant) -> Instant {
         let seconds = (Double(packetBytes) - tokens) / max(rate, 1)

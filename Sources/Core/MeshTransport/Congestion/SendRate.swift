@@ -8,6 +8,8 @@ final class SendRate {
     /// The state of the sampler and of the controllers when a packet left.
     struct Stamp: Sendable, BitwiseCopyable {
         fileprivate let delivery: Delivery
+        /// The bytes that were sent before it, without path probes.
+        fileprivate let position: Int
         fileprivate let isApplicationLimited: Bool
         fileprivate let tag: UInt32
         /// `nil` unless the packet holds background data.
@@ -38,6 +40,7 @@ final class SendRate {
     private var congestion: Drift
     private var background: Drift
     private var pacer: Pacer
+    private var policer: PolicerDetector = PolicerDetector()
     private var inFlight: (all: Int, background: Int) = (0, 0)
     /// Whether a window or the pacer held data back.
     private var isLimited: (now: Bool, lastRound: Bool, background: Bool) = (false, false, false)
@@ -59,7 +62,9 @@ final class SendRate {
     var isSearchingPath: Bool { path.isSearching }
     var datagramBytes: Int { path.datagramBytes }
     /// The bytes per second that may leave.
-    var pacingRate: Double { min(congestion.rate(smoothed: smoothedRoundTrip), limit) }
+    var pacingRate: Double {
+        min(congestion.rate(smoothed: smoothedRoundTrip), min(limit, policer.limit))
+    }
     var hasWindow: Bool { inFlight.all < congestion.window }
     var isQueueShort: Bool { congestion.queueDelay <= congestion.target }
     var allowsData: Bool { hasWindow && pacer.isOpen() }
@@ -74,7 +79,7 @@ final class SendRate {
     }
 
     func report(into figures: inout TransportStatistics) {
-        figures.pacingRate = congestion.rate(smoothed: smoothedRoundTrip)
+        figures.pacingRate = min(congestion.rate(smoothed: smoothedRoundTrip), policer.limit)
         (figures.windowBytes, figures.inFlightBytes) = (congestion.window, inFlight.all)
         (figures.datagramBytes, figures.blackHoles) = (datagramBytes, blackHoles)
         figures.deliveryRate = average.rate
@@ -85,7 +90,7 @@ final class SendRate {
         assert(inFlight == (0, 0))
         let fresh: SendRate = SendRate(now: now)
         (path, packetBytes, pacer) = (fresh.path, fresh.packetBytes, fresh.pacer)
-        (congestion, background) = (fresh.congestion, fresh.background)
+        (congestion, background, policer) = (fresh.congestion, fresh.background, fresh.policer)
         (smoothedRoundTrip, minimumRoundTrip) = (fresh.smoothedRoundTrip, fresh.minimumRoundTrip)
     }
 
@@ -140,6 +145,7 @@ final class SendRate {
         if isBackground { inFlight.background += byteCount }
         return Stamp(
             delivery: delivery,
+            position: policer.didSend(byteCount > path.datagramBytes ? 0 : byteCount),
             isApplicationLimited: delivery.bytes < applicationLimitedUntil,
             tag: congestion.tag,
             backgroundTag: isBackground ? background.tag : nil
@@ -178,13 +184,23 @@ final class SendRate {
         if let tag = packet.stamp.backgroundTag {
             samples.background.arrived(bytes, isTagged: tag == background.tag, wasLost: wasLost)
         }
-        if !wasLost { land(packet) }
+        if !wasLost {
+            land(packet)
+        } else if !packet.isPathProbe {
+            policer.didArriveLate(bytes, at: packet.stamp.position)
+        }
         path.arrived(bytes, sent: packet.time)
         if packet.isPathProbe { path.probeArrived(bytes) }
     }
 
     /// Counts a loss as a possible sign of congestion.
     func countLoss(_ packet: SentPacket, startsRun: Bool) {
+        policer.didLose(
+            packet.byteCount,
+            at: packet.stamp.position,
+            sentAt: packet.time,
+            isApplicationLimited: packet.stamp.isApplicationLimited
+        )
         if startsRun { samples.all.lossRuns += 1 }
         samples.all.lost(packet.byteCount, isTagged: packet.stamp.tag == congestion.tag)
         guard let tag = packet.stamp.backgroundTag else { return }
@@ -203,6 +219,7 @@ final class SendRate {
     }
 
     func didTimeOut(consecutive count: Int, now: Instant) {
+        if count >= 3 { policer.interrupt(now: now) }
         congestion.probeTimedOut(consecutive: count, now: now)
         background.probeTimedOut(consecutive: count, now: now)
     }
@@ -219,6 +236,7 @@ final class SendRate {
             samples.all.isApplicationLimited = newest.isApplicationLimited
         }
         samples.all.isFull = isLimited.now || isLimited.lastRound
+        if policer.needsReview { reviewPolicer(acknowledged: newest.position, now: now) }
         control(now: now)
         if samples.all.roundEnded { beginRound(now: now) }
     }
@@ -233,6 +251,22 @@ final class SendRate {
             inFlight: inFlight.background
         )
         background.take(sample, now: now)
+    }
+
+    @inline(never)
+    private func reviewPolicer(acknowledged position: Int, now: Instant) {
+        // The recent minimum lags a round trip behind a queue that has just filled.
+        let latest: Double = (samples.all.roundTrip?.inSeconds ?? 0) - congestion.baseTime
+        let state: PolicerDetector.Path = PolicerDetector.Path(
+            roundTrip: minimumRoundTrip,
+            packetBytes: packetBytes,
+            isStarting: congestion.mode == .start,
+            hasQueue: congestion.queueDelay > congestion.target / 2
+                || latest > 2 * congestion.target
+        )
+        let before: Double = policer.limit
+        policer.review(acknowledged: position, path: state, now: now)
+        if policer.limit < before { pacer.empty(now: now) }
     }
 
     private func beginRound(now: Instant) {
