@@ -14,6 +14,7 @@ struct GridBench {
         alone()
         amongOurs()
         besideCubic()
+        behindPolicer()
         return ExitCode.success
     }
 
@@ -64,6 +65,24 @@ struct GridBench {
             }
         }
         show("a flow has 0.5 to 2 × the rate of CUBIC beside it", cells, within: 0.5...2)
+    }
+
+    private func behindPolicer() {
+        var (shares, drops): ([Cell], [Cell]) = ([], [])
+        for megabits in [2.0, 10, 100] {
+            for roundTrip in [0.002, 0.02, 0.1] {
+                let link: FlowLink = FlowLink(megabits: megabits, roundTrip: roundTrip, buffer: 0)
+                for kilobytes in [15, 60, 200, 500] {
+                    var run: FlowRun = link.policed(burstBytes: 1000 * kilobytes)
+                    let name: String =
+                        "\(Int(megabits)) Mbit/s, \(roundTrip * 1000) ms, \(kilobytes) kB"
+                    shares.append((name, run.measure(from: 0, to: 20).rates[0] / link.capacity))
+                    drops.append((name, run.droppedShare))
+                }
+            }
+        }
+        show("one flow uses 0.8 of a policer's rate", shares, within: 0.8...)
+        show("the policer drops under 0.1 of its packets", drops, within: ..<0.1)
     }
 
     private func links(roundTrips: [Double], buffers: [Double]) -> [FlowLink] {

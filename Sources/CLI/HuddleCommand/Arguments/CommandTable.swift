@@ -631,7 +631,7 @@ let commandTable: [CommandSpecification] = [
             "thin, lossy: latency of a low-rate stream and bulk throughput under loss, on "
                 + "simulated links; lossy also measures loopback.",
             "grid: congestion control on 160 simulated links, alone and with competing "
-                + "flows. Takes several minutes.",
+                + "flows, and behind 36 policers. Takes several minutes.",
             "handshake, memory, fanout: time to the first byte, memory per connection, and "
                 + "the cost of sending to 2, 8, 32 and 63 peers.",
             "tcp: bulk transfer over a rate-limited 20 ms link between network namespaces: "

@@ -45,6 +45,17 @@ package struct FlowLink: Sendable {
         )
     }
 
+    /// One flow that sends all it can through a policer of the link's rate, in place of the queue.
+    package func policed(burstBytes: Int, seed: UInt64 = 1) -> FlowRun {
+        var run: FlowRun = run([FlowRun.Plan(.bulk(messageBytes: 16 << 10))], seed: seed)
+        run.bottleneck.conditions = LinkConditions()
+        run.bottleneck.conditions.policer = Policer(
+            bitsPerSecond: Int64(megabits * 1e6),
+            burstBytes: burstBytes
+        )
+        return run
+    }
+
     /// One flow that sends all it can.
     package var bulk: FlowRun { run([FlowRun.Plan(.bulk(messageBytes: 16 << 10))]) }
 }
@@ -56,6 +67,11 @@ extension FlowLink: CustomStringConvertible {
 }
 
 extension FlowRun {
+    /// The share of all packets so far that the bottleneck's policer or queue dropped.
+    package var droppedShare: Double {
+        Double(bottleneck.counters.overflowed) / Double(max(bottleneck.counters.submitted, 1))
+    }
+
     /// Runs until `end`; answers each flow's bytes a second from `start` on, and the mean queue in seconds.
     package mutating func measure(
         from start: Double,
