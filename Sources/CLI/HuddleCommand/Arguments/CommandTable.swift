@@ -425,7 +425,8 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "TEXT combines these settings, separated by spaces: loss 5%, loss_burst 3, "
                 + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
-                + "10Mbit/s, queue 25pkt, mtu 1280B, down. The syntax of tc-netem also works.",
+                + "10Mbit/s, queue 25pkt, police 10Mbit/s burst 60kB, outage 5ms every 100ms, "
+                + "mtu 1280B, down. The syntax of tc-netem also works.",
             "Conditions affect outgoing packets only, and a cut affects both directions, unless "
                 + "--direction is given. Cuts apply first, and otherwise the newest rule that "
                 + "matches a packet. 'list' shows each rule's number, and its requested and "
@@ -630,7 +631,7 @@ let commandTable: [CommandSpecification] = [
             "thin, lossy: latency of a low-rate stream and bulk throughput under loss, on "
                 + "simulated links; lossy also measures loopback.",
             "grid: congestion control on 160 simulated links, alone and with competing "
-                + "flows. Takes several minutes.",
+                + "flows, and behind 36 policers. Takes several minutes.",
             "handshake, memory, fanout: time to the first byte, memory per connection, and "
                 + "the cost of sending to 2, 8, 32 and 63 peers.",
             "tcp: bulk transfer over a rate-limited 20 ms link between network namespaces: "
