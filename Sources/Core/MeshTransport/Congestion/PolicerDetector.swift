@@ -61,6 +61,8 @@ struct PolicerDetector: Sendable {
     /// The share of the delivered rate at which a trial runs.
     private static let trialShare: Double = 0.96
     private static let firstStep: Double = 0.005
+    /// The first step after a trial that leaves doubt.
+    private static let doubtfulStep: Double = 0.0625
     private static let stepGrowth: Double = 1.4
     private static let largestStep: Double = 0.5
     /// The least number of packets in a trial, and between two steps.
@@ -87,6 +89,8 @@ struct PolicerDetector: Sendable {
     private var wasApplicationLimited: Bool = false
     /// The bytes of recent trials, whose loss is the link's own.
     private var trials: (sent: Double, lost: Double) = (0, 0)
+    /// Whether a trial has ended the loss since the limit was set.
+    private var wasConfirmed: Bool = false
     private var expiry: Instant = .never
 
     private var linkLoss: Double { trials.lost / max(trials.sent, 1) }
@@ -260,7 +264,9 @@ struct PolicerDetector: Sendable {
         )
         let isConfirmed: Bool = linkLoss < trial.lossBefore / 2
         guard isConfirmed || trial.isMarginal else { return lift() }
-        let step: Double = isConfirmed ? Self.firstStep : Self.largestStep / 8
+        // The link's own loss may have ended by chance during one trial, so the first proves little.
+        let isRepeated: Bool = isConfirmed && exchange(&wasConfirmed, with: true)
+        let step: Double = isRepeated ? Self.firstStep : Self.doubtfulStep
         (phase, interval) = (.rising(step: step, ceiling: 4 * limit), (sentBytes, now))
     }
 
@@ -268,5 +274,7 @@ struct PolicerDetector: Sendable {
         (limit, expiry) = (max(rate, Self.lowestRate), now.adding(Self.memory))
     }
 
-    private mutating func lift() { (phase, limit, episode) = (.unlimited, .infinity, nil) }
+    private mutating func lift() {
+        (phase, limit, episode, wasConfirmed) = (.unlimited, .infinity, nil, false)
+    }
 }
