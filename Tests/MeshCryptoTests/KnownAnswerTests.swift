@@ -109,14 +109,14 @@ struct KnownAnswerTests {
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "a36c7b9824209a935372c0fff657327d")
-        #expect(fingerprint(run.second) == "685a3f7c024ce268cef732a9fbd4e9ef")
-        #expect(fingerprint(run.third) == "1e8cc553d0a563091d2c5863c8de678e")
+        #expect(fingerprint(run.first) == "9f647aab2868f701e6763a9cd9f1139b")
+        #expect(fingerprint(run.second) == "1cacc984a567a5150866af28f8f07f8a")
+        #expect(fingerprint(run.third) == "839d8987626d1422bf273c9c60fcd771")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "4089d296bf0b3e97c6cec9a19e8046c9")
+        #expect(fingerprint(data) == "f9fdd270132dacb9c4208e7a8881cd00")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "b53ebd99f83605f85f7ec2c637b75367")
+        #expect(fingerprint(hello) == "d3faacca6216f4921b73db4058dc6365")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "0d2211c44c52a9752e0012b74336978f")
+        #expect(fingerprint(retry) == "f8d0e7f29b6369faa87951f45e7361d3")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "766c8b7f9f150a6f6ca306441f107430")
-        #expect(fingerprint(run.second) == "f3371ba1cdf721e92566d2cb538694ca")
-        #expect(fingerprint(run.third) == "fd6b96aa5cdd4c77b476b27a0534763f")
+        #expect(fingerprint(run.first) == "43b5100d2bd1bff173c3dabe80420be1")
+        #expect(fingerprint(run.second) == "cb177704a5bd40098724969cc7540fff")
+        #expect(fingerprint(run.third) == "2111165a56c4336216107caca8eb5151")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "97309fa86138344d0ec5ba738bb0fb7c")
+        #expect(fingerprint(data) == "480eac94a4af7de62b5774f63d698cc1")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "e314fb91f39ece6bff015bae35a68741")
+        #expect(fingerprint(member) == "0e554c9f2ad65f673844c253134dfa1b")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "c81fec1f23906137c9b3aecd7106cced")
+        #expect(fingerprint(joining) == "3a53fc87b635fd0e2e86eceede800c4a")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -102,8 +102,8 @@ struct MessagingCodingTests {
 
     @Test("an envelope with an unknown flag is rejected")
     func unknownFlag() {
-        #expect(throws: WireError.reserved(at: 0)) {
-            try Self.decode("stream.batch", [16, 1, 0])
+        #expect(throws: WireError.reserved(at: 2)) {
+            try Self.decode("stream.batch", [0, 1, 16])
         }
     }
 

@@ -45,12 +45,14 @@ struct NarrowPathTests {
     @Test("control datagrams, which are never retransmitted, reveal the path too")
     func controlDatagrams() {
         var pair = Self.pair(limit: 600)
-        for round in 0..<40 {
+        pair.run(for: .seconds(1))
+        // They follow each other too closely for a probe timeout.
+        for round in 0..<100 {
             pair.left.sendControl(machine: .consensus, pattern(round, 1000))
-            pair.run(for: .milliseconds(100))
+            pair.run(for: .milliseconds(20))
         }
         let arrived = pair.events[1].count { if case .control = $0 { true } else { false } }
-        #expect(arrived >= 25)
+        #expect(arrived >= 70)
     }
 
     @Test("whole packets return when the path widens")

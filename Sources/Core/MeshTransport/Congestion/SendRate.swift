@@ -63,7 +63,9 @@ final class SendRate {
         average = (0, now, 0)
     }
 
-    var isSearchingPath: Bool { path.isSearching }
+    var isSearchingPath: Bool {
+        narrowPath.isNarrow ? narrowPath.isAwaitingProbe : path.isSearching
+    }
     var datagramBytes: Int { path.datagramBytes }
     /// The bytes per second that may leave.
     var pacingRate: Double {

@@ -229,9 +229,7 @@ package final class Connection {
             return false
         }
         let space: PacketSpace = recovery.spaces[index]
-        let splits: Bool =
-            isCurrent
-            && (rate.narrowPath.isNarrow || recovery.isProbing && recovery.isStalled(now: now))
+        let splits: Bool = isCurrent && (rate.narrowPath.isNarrow || recovery.isStalled(now: now))
         packet.begin(capacity: capacity(splitting: splits))
         guard fill(space, isCurrent: isCurrent, now: now) else { return false }
         packet.pad()
@@ -306,7 +304,7 @@ package final class Connection {
 
     /// While the peer is silent, the loss of a probe would say nothing about its size.
     private func writePathProbe(now: Instant) -> Bool {
-        guard rate.isSearchingPath || rate.narrowPath.isNarrow, recovery.timeoutCount == 0,
+        guard rate.isSearchingPath, recovery.timeoutCount == 0,
             recovery.roundTrip.hasSample,
             lanes.areSettingsAcknowledged,
             let size = rate.takePathProbe(

@@ -24,6 +24,9 @@ struct NarrowPathDetector: Sendable {
     /// Whether enough probes were lost to tell the user.
     var isConfirmed: Bool { lostProbes >= Self.confirmingProbes }
 
+    /// Whether a probe is scheduled.
+    var isAwaitingProbe: Bool { nextProbe != .never }
+
     /// Whether a large packet that needs no acknowledgment should ask for one, so that its loss shows.
     func wantsProof(now: Instant) -> Bool {
         !isNarrow && (run.count > 0 || lastArrival.sentAt.adding(Self.proofLifetime) < now)

@@ -37,10 +37,10 @@ final class LossRecovery<Observer: RecoveryObserver> {
     var isProbing: Bool { probesAllowed > 0 }
     var probeTimeout: Nanoseconds { roundTrip.probeTimeout(peerDelay: peerDelay) }
 
-    /// Whether probes have gone unanswered for so long that their size may be the cause.
+    /// Whether packets have gone unanswered for so long that their size may be the cause.
     func isStalled(now: Instant) -> Bool {
-        unacknowledgedSince.map { now.since($0) > max(200 * .millisecond, 4 * probeTimeout) }
-            ?? false
+        guard let wait = unacknowledgedSince.map({ now.since($0) }) else { return false }
+        return wait > 200 * .millisecond && wait > 4 * probeTimeout
     }
 
     func report(into figures: inout TransportStatistics) {
