@@ -126,7 +126,7 @@ struct ConnectionRateTests {
         #expect(Double(bytes) / 3 >= 0.9 * room, "\(bytes)")
     }
 
-    @Test("two seconds after anything the rate is at 95 % again", arguments: UInt64(1)...6)
+    @Test("two seconds after anything the rate is at 95 % again", arguments: UInt64(1)...21)
     func ratesComeBack(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         var link = ConnectionPair.Link()

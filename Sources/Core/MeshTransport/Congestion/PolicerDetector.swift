@@ -61,8 +61,14 @@ struct PolicerDetector: Sendable {
     /// The share of the delivered rate at which a trial runs.
     private static let trialShare: Double = 0.96
     private static let firstStep: Double = 0.005
-    /// The first step after a trial that leaves doubt.
-    private static let doubtfulStep: Double = 0.0625
+    /// The first step while the policer is in doubt.
+    private static let doubtfulStep: Double = 0.125
+    /// The most by which the rates of two trials differ on one policer.
+    private static let agreement: Double = 0.125
+    /// The seconds, besides two round trips, after which a trial ends however few packets it had.
+    private static let longestTrial: Double = 0.4
+    /// The seconds, besides one round trip, after which a doubtful limit rises however few packets it had.
+    private static let longestStep: Double = 0.04
     private static let stepGrowth: Double = 1.4
     private static let largestStep: Double = 0.5
     /// The least number of packets in a trial, and between two steps.
@@ -89,8 +95,10 @@ struct PolicerDetector: Sendable {
     private var wasApplicationLimited: Bool = false
     /// The bytes of recent trials, whose loss is the link's own.
     private var trials: (sent: Double, lost: Double) = (0, 0)
-    /// Whether a trial has ended the loss since the limit was set.
-    private var wasConfirmed: Bool = false
+    /// The rate of the last trial that ended the loss.
+    private var lastRate: Double = 0
+    /// Whether the last two such trials agreed.
+    private var isCertain: Bool = false
     private var expiry: Instant = .never
 
     private var linkLoss: Double { trials.lost / max(trials.sent, 1) }
@@ -153,6 +161,7 @@ struct PolicerDetector: Sendable {
         }
         let packets: Double = Double(position - interval.start) / Double(path.packetBytes)
         let isDue: Bool = now.since(interval.time) >= max(path.roundTrip, Self.shortestInterval)
+        let overtime: Double = now.seconds(since: interval.time) - path.roundTrip.inSeconds
         switch phase {
         case .unlimited: examine(path: path, now: now)
         case .flood: if position >= interval.start { endFlood(path: path, now: now) }
@@ -160,12 +169,14 @@ struct PolicerDetector: Sendable {
             let sent: Int = position - horizon
             let hasFailed: Bool =
                 Double(trial.lostBytes) > trial.lossBefore / 2 * Double(trial.length)
-            guard isDue, packets >= Self.intervalPackets, sent >= trial.length || hasFailed else {
-                break
-            }
-            end(trial, sentBytes: sent, now: now)
+            let isComplete: Bool =
+                packets >= Self.intervalPackets && (sent >= trial.length || hasFailed)
+            let isLate: Bool = overtime > Self.longestTrial + path.roundTrip.inSeconds && sent > 0
+            if isDue, isComplete || isLate && !isCertain { end(trial, sentBytes: sent, now: now) }
         case .rising(let step, let ceiling):
-            if isDue, packets >= Self.intervalPackets / (step < Self.largestStep ? 1 : 4) {
+            let isComplete: Bool =
+                packets >= Self.intervalPackets / (step < Self.largestStep ? 1 : 4)
+            if isDue, isComplete || !isCertain && overtime > Self.longestStep {
                 let next: Double = min(step * Self.stepGrowth, Self.largestStep)
                 (phase, interval) = (.rising(step: next, ceiling: ceiling), (sentBytes, now))
                 limit *= 1 + step
@@ -238,6 +249,7 @@ struct PolicerDetector: Sendable {
             let trial: Trial = Trial(lossBefore: episode.loss, length: 0)
             return beginTrial(trial, at: Self.trialShare * episode.deliveredRate, now: now)
         }
+        isCertain = false
         phase = .rising(step: Self.largestStep, ceiling: limit / Self.floodShare)
         interrupt(now: now)
     }
@@ -264,9 +276,11 @@ struct PolicerDetector: Sendable {
         )
         let isConfirmed: Bool = linkLoss < trial.lossBefore / 2
         guard isConfirmed || trial.isMarginal else { return lift() }
-        // The link's own loss may have ended by chance during one trial, so the first proves little.
-        let isRepeated: Bool = isConfirmed && exchange(&wasConfirmed, with: true)
-        let step: Double = isRepeated ? Self.firstStep : Self.doubtfulStep
+        // The link's own loss may have ended by chance, but hardly twice at the same rate.
+        let earlier: Double = isConfirmed ? exchange(&lastRate, with: limit) : 0
+        if isConfirmed { isCertain = abs(limit - earlier) < Self.agreement * limit }
+        let step: Double =
+            !isCertain ? Self.doubtfulStep : isConfirmed ? Self.firstStep : Self.largestStep / 8
         (phase, interval) = (.rising(step: step, ceiling: 4 * limit), (sentBytes, now))
     }
 
@@ -275,6 +289,6 @@ struct PolicerDetector: Sendable {
     }
 
     private mutating func lift() {
-        (phase, limit, episode, wasConfirmed) = (.unlimited, .infinity, nil, false)
+        (phase, limit, episode, isCertain) = (.unlimited, .infinity, nil, false)
     }
 }
