@@ -184,7 +184,8 @@ struct SampleTests {
         compiler.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         compiler.arguments = [
             "swiftc", "-typecheck", "-I", folder, "-I", "\(Self.sources)/System/CSodium", "-Xcc",
-            "-fmodule-map-file=\(Peer.products.path)/CLinux.build/module.modulemap",
+            "-fmodule-map-file=\(Peer.products.path)/CLinux.build/module.modulemap", "-Xcc",
+            "-fmodule-map-file=\(Peer.products.path)/CConcurrency.build/module.modulemap",
             "\(folder)/client.swift",
         ]
         let output = Pipe()

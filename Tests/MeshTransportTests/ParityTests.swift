@@ -39,7 +39,7 @@ struct ParityTests {
         return try decoder.receive(header, bytes.raw)
     }
 
-    /// A channel that has sent messages of these sizes, each with a head of one byte.
+    /// A channel that has sent messages of these sizes, each with a trailer of one byte.
     private func channel(sizes: [Int]) -> OutgoingChannel {
         let channel = OutgoingChannel(
             number: 2,
@@ -48,15 +48,15 @@ struct ParityTests {
             base: 50,
             limit: .max
         )
-        var (credit, head) = (SendCredit(), ShortBytes())
-        head.append(9)
+        var (credit, trailer) = (SendCredit(), ShortBytes())
+        trailer.append(9)
         let packet = PacketBuilder()
         for (index, size) in sizes.enumerated() {
             let bytes = pattern(index, size - 1)
             channel.messages.append(
                 OutgoingMessage(
                     token: UInt64(index),
-                    trailer: head,
+                    trailer: trailer,
                     bytes: bytes,
                     options: .reliable
                 )
@@ -136,7 +136,7 @@ struct ParityTests {
         var frame = try #require(ParityEncoder().frame(for: 12, of: channel, round: 0))
         #expect(frame.covered == [62, 61, 50])
         for place in [0, 12] {
-            let bytes = [9] + pattern(place, 99)
+            let bytes = pattern(place, 99) + [9]
             frame.toggle(
                 ParityMessage(
                     channel: 2,
@@ -146,7 +146,7 @@ struct ParityTests {
                 )
             )
         }
-        #expect(try frame.remainder().bytes == [9] + pattern(11, 29))
+        #expect(try frame.remainder().bytes == pattern(11, 29) + [9])
     }
 
     @Test("parity of unequal messages takes no more bytes than one copy of each")
