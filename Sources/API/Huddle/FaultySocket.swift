@@ -93,6 +93,7 @@ package final class FaultySocket {
                 )
             } else {
                 passed.append(bytes, to: entry.destination, from: entry.source)
+                if entry.standsAlone { passed.isolateLast() }
             }
         }
         port.send(passed)

@@ -24,6 +24,8 @@ package struct DatagramBatch: Sendable {
         package var byteCount: Int
         /// The local IP address to send from; `nil` lets the system choose.
         package var source: SocketAddress?
+        /// Whether it must not share a send with others, whose total a firewall may take for its size.
+        package var standsAlone: Bool = false
     }
 
     /// The datagrams, in the order they should leave.
@@ -104,6 +106,11 @@ package struct DatagramBatch: Sendable {
                 source: source
             )
         )
+    }
+
+    /// Keeps the last datagram from sharing a send.
+    package mutating func isolateLast() {
+        if !entries.isEmpty { entries[entries.count - 1].standsAlone = true }
     }
 
     /// Forgets the datagrams and keeps the memory.

@@ -58,7 +58,7 @@ struct SegmentedSender {
                         segment_bytes: 0
                     )
                 )
-                isOpen = entry.byteCount > 0
+                isOpen = entry.byteCount > 0 && !entry.standsAlone
             }
         }
     }
@@ -70,7 +70,7 @@ struct SegmentedSender {
     ) -> Bool {
         let segment = run.segment_bytes == 0 ? Int(run.byte_count) : Int(run.segment_bytes)
         let end = Int(run.offset) + Int(run.byte_count)
-        return SocketAddress(run.to) == address && entry.offset == end
+        return SocketAddress(run.to) == address && entry.offset == end && !entry.standsAlone
             && SocketAddress(run.from) == entry.source ?? .any(.ipv6)
             && entry.byteCount > 0 && entry.byteCount <= segment
             && Int(run.byte_count) + entry.byteCount <= Self.runBytes

@@ -136,10 +136,11 @@ final class SendRate {
 
     /// Returns the datagram size to probe now, up to `maximum`, if there is one.
     func takePathProbe(maximum: Int, now: Instant) -> Int? {
-        guard allowsData else { return nil }
+        // No timer would wake an idle sender for the pacer, and these probes are one per round trip.
         guard !narrowPath.isNarrow else {
-            return narrowPath.takeProbe(now: now) ? Limits.datagramFloorBytes : nil
+            return hasWindow && narrowPath.takeProbe(now: now) ? Limits.datagramFloorBytes : nil
         }
+        guard allowsData else { return nil }
         let size: Int? = path.probe(maximum: maximum, rate: sizingRate, now: now)
         path.isResting = size == nil
         return size

@@ -17,6 +17,8 @@ package final class Connection {
     let recovery: LossRecovery<Lanes>
     /// The packet that ``build(space:number:now:)`` has assembled.
     let packet: PacketBuilder = PacketBuilder()
+    /// Whether that packet is for a path that may drop large datagrams.
+    private(set) var isSplitting: Bool = false
     private(set) var received: (packets: UInt64, bytes: UInt64) = (0, 0)
 
     private let configuration: TransportConfiguration
@@ -229,11 +231,11 @@ package final class Connection {
             return false
         }
         let space: PacketSpace = recovery.spaces[index]
-        let splits: Bool = isCurrent && (rate.narrowPath.isNarrow || recovery.isStalled(now: now))
-        packet.begin(capacity: capacity(splitting: splits))
+        isSplitting = isCurrent && (rate.narrowPath.isNarrow || recovery.isStalled(now: now))
+        packet.begin(capacity: packetCapacity)
         guard fill(space, isCurrent: isCurrent, now: now) else { return false }
         packet.pad()
-        if splits, packet.count > PacketSplitter.capacity, !packet.isPathProbe {
+        if isSplitting, packet.count > PacketSplitter.capacity, !packet.isPathProbe {
             packet.bytes.withBytes { splitter.begin($0) }
             finishPiece(number: number, in: space, now: now)
         } else {
@@ -243,11 +245,12 @@ package final class Connection {
         return true
     }
 
-    private func capacity(splitting: Bool) -> Int {
+    private var packetCapacity: Int {
         // A peer that waits for SETTINGS to tell a new connection from an old one joins no pieces.
-        if splitting, !lanes.areSettingsAcknowledged { return PacketSplitter.capacity }
+        if isSplitting, !lanes.areSettingsAcknowledged { return PacketSplitter.capacity }
         // Repeated probes are small, in case the path has stopped carrying large datagrams.
-        return splitting || recovery.timeoutCount >= 2 ? PacketBuilder.floorBytes : rate.packetBytes
+        return isSplitting || recovery.timeoutCount >= 2
+            ? PacketBuilder.floorBytes : rate.packetBytes
     }
 
     /// Puts the next piece into ``packet``; the whole packet takes the number of its last.

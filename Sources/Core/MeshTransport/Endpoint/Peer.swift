@@ -209,6 +209,7 @@ final class Peer {
             batch.append(to: .address(paths.current.remote), from: paths.current.local) { buffer in
                 _ = connection.packet.bytes.withBytes { box.seal($0, into: &buffer, now: now) }
             }
+            if connection.isSplitting { batch.isolateLast() }
         }
         if box.traffic.wantsRekey(now: now) { invalidateTimers() }
     }
