@@ -88,6 +88,18 @@ struct SegmentedSenderTests {
         #expect(sender.statistics.sent == row.sizes.count)
     }
 
+    @Test("a datagram that stands alone joins no run and starts none")
+    func isolated() {
+        var batch = DatagramBatch()
+        for index in 0..<5 {
+            batch.append([UInt8](repeating: 0, count: 50), to: .address(Self.peer))
+            if index == 2 { batch.isolateLast() }
+        }
+        let kernel = Kernel()
+        _ = Self.run(batch, kernel)
+        #expect(kernel.sent.map(\.byte_count) == [100, 50, 100])
+    }
+
     @Test("another destination between them keeps runs apart")
     func destinations() {
         var batch = DatagramBatch()
