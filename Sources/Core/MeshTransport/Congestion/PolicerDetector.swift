@@ -54,8 +54,10 @@ struct PolicerDetector: Sendable {
     private static let heavyLoss: Double = 0.5
     /// The least share of its packets that a flood loses.
     private static let floodLoss: Double = 0.8
+    /// Loss that only a policer explains, if a lower rate ends it.
+    private static let certainLoss: Double = 0.9
     /// The least number of packets that a flood loses.
-    private static let floodPackets: Double = 48
+    private static let floodPackets: Double = 24
     /// The share of a flood's rate that is kept at least, in case an outage caused the loss.
     private static let floodShare: Double = 0.02
     /// The share of the delivered rate at which a trial runs.
@@ -156,7 +158,7 @@ struct PolicerDetector: Sendable {
     /// Adjusts ``limit`` after an acknowledgment of the packet at `position`.
     mutating func review(acknowledged position: Int, path: Path, now: Instant) {
         if now >= expiry {
-            (trials, expiry) = ((0, 0), .never)
+            (trials, expiry, lastRate) = ((0, 0), .never, 0)
             lift()
         }
         let packets: Double = Double(position - interval.start) / Double(path.packetBytes)
@@ -196,8 +198,8 @@ struct PolicerDetector: Sendable {
             Double(episode.lostBytes) >= Self.floodPackets * Double(path.packetBytes)
         // A sender that pauses delivers less than the path allows.
         if wasApplicationLimited, !(isHeavy && isMassive) { return }
-        // The start ends with an overflow if the buffer is small.
-        if path.hasQueue, path.isStarting, episode.loss > Self.highLoss {
+        // The start ends with an overflow if the buffer is small, but that passes more than a flood.
+        if path.hasQueue, path.isStarting, (Self.highLoss...Self.floodLoss).contains(episode.loss) {
             return interrupt(now: now)
         }
         let evidence: Double = (episode.loss - linkLoss) / episode.deviation
@@ -237,6 +239,10 @@ struct PolicerDetector: Sendable {
             return Self.shortestInterval
         }
         if limit.isFinite, episode.loss > Self.highLoss / 2 { return Self.shortestInterval }
+        // Jitter resembles a queue, but does not explain loss at the rate of an earlier trial.
+        if abs(Self.trialShare * episode.deliveredRate - lastRate) < Self.agreement / 2 * lastRate {
+            return Self.shortestInterval
+        }
         let isDoubtful: Bool = path.hasQueue || path.isStarting && episode.loss < Self.startLoss
         return isDoubtful
             ? max(8 * path.roundTrip, .second) : max(2 * path.roundTrip, Self.shortestInterval)
@@ -276,9 +282,13 @@ struct PolicerDetector: Sendable {
         )
         let isConfirmed: Bool = linkLoss < trial.lossBefore / 2
         guard isConfirmed || trial.isMarginal else { return lift() }
-        // The link's own loss may have ended by chance, but hardly twice at the same rate.
+        // The link's own loss may have ended by chance, but hardly twice at the same rate,
+        // and it is never nearly total.
         let earlier: Double = isConfirmed ? exchange(&lastRate, with: limit) : 0
-        if isConfirmed { isCertain = abs(limit - earlier) < Self.agreement * limit }
+        if isConfirmed {
+            isCertain =
+                abs(limit - earlier) < Self.agreement * limit || trial.lossBefore > Self.certainLoss
+        }
         let step: Double =
             !isCertain ? Self.doubtfulStep : isConfirmed ? Self.firstStep : Self.largestStep / 8
         (phase, interval) = (.rising(step: step, ceiling: 4 * limit), (sentBytes, now))
