@@ -108,8 +108,8 @@ struct EndpointComponentTests {
         for _ in 0..<2 { responder.receiveFirst(first.raw, from: source, now: .zero) }
         #expect(responder.halfOpen.count == 1)
         #expect(context.outbox.count == 2 && context.outbox[0].bytes == context.outbox[1].bytes)
-        responder.advance(to: try #require(responder.deadline))
-        #expect(responder.isIdle && context.indices.count == 0)
+        responder.advance(to: responder.deadline)
+        #expect(responder.deadline == .never && context.indices.count == 0)
     }
 
     @Test("a handshake that waits for the roster does not outlive the room", arguments: [0, 1])

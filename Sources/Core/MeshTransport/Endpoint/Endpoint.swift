@@ -153,7 +153,7 @@ package struct Endpoint: ~Copyable {
     /// Runs the timers that are due.
     package mutating func advance(to now: Instant) {
         context.indices.expire(now: now)
-        if !dialer.isIdle || !responder.isIdle {
+        if !dialer.isIdle || responder.deadline <= now {
             responder.expireInvitations(now: now)
             dialer.advance(to: now)
             responder.advance(to: now)
@@ -170,8 +170,11 @@ package struct Endpoint: ~Copyable {
         context.statistics.sent &+= UInt64(batch.entries.count - entries)
         context.statistics.sentBytes &+= UInt64(batch.storage.count - bytes)
         let due: Instant? = table.schedule(now: now)
-        return dialer.isIdle && responder.isIdle
-            ? due : earliest(due, earliest(dialer.deadline, responder.deadline))
+        let handshakes: Instant = min(
+            dialer.isIdle ? .never : dialer.deadline ?? .never,
+            responder.deadline
+        )
+        return handshakes == .never ? due : earliest(due, handshakes)
     }
 
     private func flushOutbox(into batch: inout DatagramBatch, now: Instant) {

@@ -6,13 +6,15 @@ import MeshWire
 /// Until a source has shown that it receives at its address, no reply is larger than its request.
 /// An initiation must pass its MAC and the ``HandshakeGuard`` before anything is stored for it.
 final class Responder {
-    private(set) var halfOpen: [HalfOpen] = []
-    private(set) var invitations: Invitations
+    private(set) var halfOpen: [HalfOpen] = [] { didSet { due = nil } }
+    private(set) var invitations: Invitations { didSet { due = nil } }
     private let context: EndpointContext
     private let (peers, dialer): (PeerTable, Dialer)
     private var handshakeGuard: HandshakeGuard
     /// The keys of processes that proved themselves, and are only told that they are refused.
-    private var refused: [PairKeys] = []
+    private var refused: [PairKeys] = [] { didSet { due = nil } }
+    /// The last ``deadline``, unless it may have come closer since.
+    private var due: Instant?
 
     init(_ context: EndpointContext, peers: PeerTable, dialer: Dialer, now: Instant) {
         (self.context, self.peers, self.dialer) = (context, peers, dialer)
@@ -20,14 +22,16 @@ final class Responder {
         handshakeGuard = HandshakeGuard(context, now: now)
     }
 
-    var isIdle: Bool { halfOpen.isEmpty && refused.isEmpty && invitations.open.isEmpty }
-
-    var deadline: Instant? {
+    /// When ``advance(to:)`` or ``expireInvitations(now:)`` has work next, at the earliest.
+    var deadline: Instant {
+        if let due { return due }
         let limits: EndpointConfiguration = context.configuration
-        let due: [Instant] =
-            halfOpen.map { $0.held?.until ?? $0.touched + limits.halfOpenLife }
+        let ends: [Instant] =
+            halfOpen.map { min($0.held?.until ?? .never, $0.touched + limits.halfOpenLife) }
             + refused.map { $0.resend.next ?? $0.established + limits.confirmationTimeout }
-        return earliest(invitations.deadline, due.min())
+        let next: Instant = earliest(invitations.deadline, ends.min()) ?? .never
+        due = next
+        return next
     }
 
     /// Changes the invitations, and drops the handshakes of those that end.
@@ -46,6 +50,7 @@ final class Responder {
     }
 
     func advance(to now: Instant) {
+        due = nil
         for entry in halfOpen
         where min(
             entry.held?.until ?? .distantFuture,
@@ -214,6 +219,7 @@ final class Responder {
                 keys.mode != .member || peers.isAllowed(node)
                     || context.admission.revoked.contains(node)
             else {
+                due = nil
                 return entry.held = (message, mac, now + context.configuration.rosterHold)
             }
             guard !context.admission.isPenalized(node, now: now) else {
