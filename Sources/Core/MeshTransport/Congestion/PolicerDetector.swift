@@ -15,6 +15,8 @@ struct PolicerDetector: Sendable {
         let isStarting: Bool
         /// Whether packets wait in a queue, which explains loss better than a policer does.
         let hasQueue: Bool
+        /// The bytes per second that the congestion window would send without a limit.
+        var windowRate: Double = 0
     }
 
     /// A period at a rate below the delivered one, in which a policer drops nothing.
@@ -182,7 +184,8 @@ struct PolicerDetector: Sendable {
                 let next: Double = min(step * Self.stepGrowth, Self.largestStep)
                 (phase, interval) = (.rising(step: next, ceiling: ceiling), (sentBytes, now))
                 limit *= 1 + step
-                if limit > ceiling { lift() }
+                // The window may still be as large as before the limit, and would leave in one burst.
+                if limit > max(ceiling, path.windowRate) { lift() }
             }
             examine(path: path, now: now)
         }

@@ -282,7 +282,8 @@ final class SendRate {
             packetBytes: packetBytes,
             isStarting: congestion.mode == .start,
             hasQueue: congestion.queueDelay > congestion.target / 2
-                || latest > 2 * congestion.target
+                || latest > 2 * congestion.target,
+            windowRate: congestion.rate(smoothed: smoothedRoundTrip)
         )
         let before: Double = policer.limit
         policer.review(acknowledged: position, path: state, now: now)
