@@ -160,7 +160,7 @@ struct PolicerDetector: Sendable {
     /// Adjusts ``limit`` after an acknowledgment of the packet at `position`.
     mutating func review(acknowledged position: Int, path: Path, now: Instant) {
         if now >= expiry {
-            (trials, expiry, lastRate) = ((0, 0), .never, 0)
+            (trials, expiry) = ((0, 0), .never)
             lift()
         }
         let packets: Double = Double(position - interval.start) / Double(path.packetBytes)
@@ -302,6 +302,7 @@ struct PolicerDetector: Sendable {
     }
 
     private mutating func lift() {
-        (phase, limit, episode, isCertain) = (.unlimited, .infinity, nil, false)
+        (phase, limit, episode) = (.unlimited, .infinity, nil)
+        (lastRate, isCertain) = (0, false)
     }
 }
