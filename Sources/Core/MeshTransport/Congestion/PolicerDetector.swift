@@ -59,7 +59,7 @@ struct PolicerDetector: Sendable {
     /// Loss that only a policer explains, if a lower rate ends it.
     private static let certainLoss: Double = 0.9
     /// The least number of packets that a flood loses.
-    private static let floodPackets: Double = 24
+    private static let floodPackets: Double = 48
     /// The share of a flood's rate that is kept at least, in case an outage caused the loss.
     private static let floodShare: Double = 0.02
     /// The share of the delivered rate at which a trial runs.
