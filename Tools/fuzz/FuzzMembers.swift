@@ -27,7 +27,7 @@ private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     case 4: room.merge(bytes, buried: [], at: .zero)
     case 5: _ = try RoomCommand(type: UInt16(bytes.first ?? 0), payload: Array(bytes.dropFirst()))
     case 6: _ = try CommandResult(decoding: bytes)
-    case 7: _ = (try Envelope(reading: &reader), try Acknowledgment(reading: &reader))
+    case 7: _ = (try? Envelope.read(from: bytes.raw), try Acknowledgment(reading: &reader))
     case 8: _ = try StreamHeader(decoding: bytes)
     case 9: _ = try StateMessage(decoding: bytes)
     case 10: _ = try ContentMessage(decoding: bytes)
@@ -36,7 +36,7 @@ private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     case 13: _ = (try? DirectoryMessage(reading: bytes.raw), try ClockMessage(reading: bytes.raw))
     case 14: _ = try MessageDecoder().decode(Sample.self, from: bytes)
     case 16: _ = try Manifest(decoding: bytes)
-    case 17: _ = Array(try Payloads(bytes, after: 1, isRow: bytes.first != 0))
+    case 17: _ = Array(try Payloads(Array(bytes.dropFirst()), isRow: bytes.first != 0))
     default: _ = try Replica(restoring: bytes, machine: room, genesis: .zero)
     }
 }
