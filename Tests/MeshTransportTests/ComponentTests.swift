@@ -172,12 +172,10 @@ struct LaneComponentTests {
             let (header, bytes) = (MessageHeader(channel: 2, sequence: sequence), [UInt8(sequence)])
             try receiver.receive(header, bytes.raw, now: .zero)
         }
-        let first = (output.events.removeMessage().bytes, output.events.isEmpty)
-        #expect(first == ([0], true))
+        #expect(output.events.removeMessage().message.bytes == [0] && output.events.isEmpty)
         try receiver.receiveCancel(2, 1..<2, now: .zero)
         let last = ReceivedMessage(bytes: [2], channel: 2, name: [7], lane: .reliable, sequence: 2)
-        let events = (output.events.removeMessage(), output.events.popEvent())
-        #expect(events == (last, .channelClosed(2)))
+        #expect([output.nextEvent(), output.nextEvent()] == [.received(last), .channelClosed(2)])
     }
 
     @Test("a message that is cancelled before it leaves needs no frame")
@@ -201,7 +199,7 @@ struct LaneComponentTests {
         packet.begin(capacity: 100)
         _ = sender.write(.control, into: packet, now: .zero)
         #expect(packet.count == 0 && output.frames.firstUrgent == nil && sender.scheduler.isEmpty)
-        let event = output.events.popEvent()
+        let event = output.nextEvent()
         #expect(event == .outcome(SendToken(channel: 0, number: 0), .expired))
     }
 }

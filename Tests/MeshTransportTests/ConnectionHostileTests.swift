@@ -333,7 +333,7 @@ struct ConnectionHostileTests {
         #expect(pair.packets[0] == before)
         #expect(pair.outcomes(.left) == [token: .peerLost])
         #expect(throws: SendError.closed) { try pair.left.send([], on: channel, now: pair.now) }
-        #expect(pair.events[0].last == .closedByPeer(.leaving, text: "bye"))
+        #expect(pair.endpointFrames[0] == [.close(.leaving, text: "bye")])
         #expect(pair.left.isClosed)
     }
 
@@ -440,9 +440,9 @@ struct ConnectionHostileTests {
         let grant = Frame.grant([UInt8](repeating: 9, count: 68))
         pair.left.sendEndpointFrame(grant)
         pair.run(for: .seconds(10))
-        #expect(pair.events[1].contains(.endpointFrame(grant)))
-        let before = pair.events[1].count
+        #expect(pair.endpointFrames[1].contains(grant))
+        let before = pair.endpointFrames[1].count
         pair.run(for: .seconds(10))
-        #expect(!pair.events[1][before...].contains(.endpointFrame(grant)))
+        #expect(pair.endpointFrames[1].count == before)
     }
 }

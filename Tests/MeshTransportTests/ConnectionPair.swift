@@ -52,6 +52,7 @@ struct ConnectionPair {
     var filter: ((Side, [UInt8], UInt64) -> Bool)?
     /// Events that no handler took.
     var events: [[ConnectionEvent]] = [[], []]
+    var endpointFrames: [[Frame]] = [[], []]
     var violation: ProtocolViolation?
     var packets = [0, 0]
     var bytes = [0, 0]
@@ -179,7 +180,7 @@ struct ConnectionPair {
                 space: flight.space,
                 number: flight.number,
                 now: now
-            )
+            ) { endpointFrames[flight.to.rawValue].append($0) }
         } catch {
             violation = error
         }

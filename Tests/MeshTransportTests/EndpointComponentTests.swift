@@ -82,7 +82,7 @@ struct EndpointComponentTests {
         while let deadline = dialer.deadline { dialer.advance(to: deadline) }
         #expect(context.outbox.count == 5)
         #expect(context.indices.count == 0)
-        guard case .dialFailed(id, .unreachable)? = context.events.popEvent() else {
+        guard case .dialFailed(id, .unreachable)? = context.events.next() else {
             Issue.record("the dial did not fail")
             return
         }

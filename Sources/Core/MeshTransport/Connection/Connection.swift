@@ -4,7 +4,7 @@ package import MeshWire
 /// The connection to one peer: it assembles the plaintext of packets, and dispatches their frames.
 ///
 /// It knows neither keys nor addresses. The endpoint passes opened packets to `receive`, calls `build`
-/// until that returns `false`, calls ``advance(to:)`` at ``deadline(now:)``, and drains ``nextEvent()``.
+/// until that returns `false`, and calls ``advance(to:)`` at ``deadline(now:)``.
 ///
 /// Each handshake has a *space* of packet numbers. Everything else outlives it, so channels continue
 /// across a change of keys and resume after an absence.
@@ -38,7 +38,13 @@ package final class Connection {
     /// Creates a connection without keys; ``adopt(space:resumed:now:)`` comes next.
     ///
     /// Both ends number the messages of each channel from `firstSequence`.
-    package init(configuration: TransportConfiguration, firstSequence: UInt64 = 0, now: Instant) {
+    package init(
+        configuration: TransportConfiguration,
+        peer: NodeID = .zero,
+        events: TransportEvents? = nil,
+        firstSequence: UInt64 = 0,
+        now: Instant
+    ) {
         var limits: TransportConfiguration = configuration
         // Both ends rely on these windows before SETTINGS arrive.
         limits.channelWindowBytes = max(limits.channelWindowBytes, 256 << 10)
@@ -50,7 +56,13 @@ package final class Connection {
         )
         acknowledgmentDelay = limits.acknowledgmentDelay.wholeNanoseconds
         rate = SendRate(now: now)
-        lanes = Lanes(configuration: limits, firstSequence: firstSequence, rate: rate, now: now)
+        lanes = Lanes(
+            configuration: limits,
+            firstSequence: firstSequence,
+            rate: rate,
+            output: LaneOutput(peer: peer, events: events),
+            now: now
+        )
         recovery = LossRecovery(rate: rate, observer: lanes)
         (lastHeard, lastSent) = (now, now)
     }
@@ -87,23 +99,8 @@ package final class Connection {
     /// Sizes packets for the suite that seals them.
     func sizePackets(for suite: Suite) { rate.overhead = PacketOverhead(suite) }
 
-    /// Takes the oldest event; taking a reliable message returns its credit to the peer.
-    package func nextEvent() -> ConnectionEvent? {
-        lanes.output.events.isMessageNext
-            ? .received(takeMessage()) : lanes.output.events.popEvent()
-    }
-
-    /// Takes the oldest event, which must be a message.
-    @inline(__always)
-    func takeMessage() -> ReceivedMessage {
-        let message: ReceivedMessage = lanes.output.events.removeMessage()
-        if message.lane == .reliable, !isClosed {
-            lanes.receiver.release(message.bytes.count, of: message.channel)
-        }
-        return message
-    }
-
-    var hasEvents: Bool { !lanes.output.events.isEmpty }
+    /// Takes the oldest event of a connection that was created without `events`.
+    package func nextEvent() -> ConnectionEvent? { lanes.output.nextEvent() }
 
     /// Ends every unfinished send with `peerLost` and frees everything; the endpoint tells the peer.
     package func abandon() {
@@ -323,12 +320,14 @@ package final class Connection {
 
     /// Takes the plaintext of one packet, and ignores a duplicate.
     ///
+    /// CLOSE and the frames about keys and paths go to `endpoint`, which may end the connection.
     /// If it throws, the peer broke the protocol and the caller closes with `protocolError`.
     package func receive(
         _ content: RawSpan,
         space identifier: UInt32,
         number: UInt64,
-        now: Instant
+        now: Instant,
+        endpoint: (Frame) -> Void = { _ in }
     ) throws(ProtocolViolation) {
         received = (received.packets + 1, received.bytes + UInt64(content.byteCount))
         didHearPeer(now: now)
@@ -336,7 +335,7 @@ package final class Connection {
         let space: PacketSpace = open(identifier)
         guard !space.incoming.contains(number) else { return }
         guard content.first == Frame.Kind.piece else {
-            return try dispatch(content, in: space, number: number, now: now)
+            return try dispatch(content, in: space, number: number, now: now, endpoint)
         }
         let outcome: PacketJoiner.Outcome
         do {
@@ -346,14 +345,15 @@ package final class Connection {
         }
         if !outcome.isLast { space.incoming.record(number, delay: nil, now: now) }
         guard let (whole, last) = outcome.packet else { return }
-        try dispatch(whole.raw, in: space, number: last, now: now)
+        try dispatch(whole.raw, in: space, number: last, now: now, endpoint)
     }
 
     private func dispatch(
         _ content: RawSpan,
         in space: PacketSpace,
         number: UInt64,
-        now: Instant
+        now: Instant,
+        _ endpoint: (Frame) -> Void
     ) throws(ProtocolViolation) {
         var (isAckEliciting, isUrgent, isRefused): (Bool, Bool, Bool) = (false, false, false)
         var reader = ByteReader(content)
@@ -380,7 +380,7 @@ package final class Connection {
                 default:
                     let frame = try Frame(kind: kind, reading: &reader)
                     isAckEliciting = isAckEliciting || frame.elicitsAcknowledgment
-                    try receive(frame, in: space, now: now)
+                    try receive(frame, in: space, now: now, endpoint)
                 }
             } catch let error as WireError {
                 throw .malformed(error)
@@ -399,21 +399,22 @@ package final class Connection {
     private func receive(
         _ frame: Frame,
         in space: PacketSpace,
-        now: Instant
+        now: Instant,
+        _ endpoint: (Frame) -> Void
     ) throws(ProtocolViolation) {
         switch frame {
         case .acknowledgment(let frame):
             try recovery.receive(frame, in: space, now: now)
         case .control(let number, let bytes):
             guard let machine = ControlProtocol(rawValue: number) else { return }
-            lanes.output.events.append(.control(machine: machine, bytes))
+            lanes.output.emit(.control(machine: machine, bytes))
         case .settings(let settings):
             for setting in settings { apply(setting) }
-        case .close(let reason, let text):
+        case .close:
             abandon()
-            lanes.output.events.append(.closedByPeer(reason, text: text))
+            endpoint(frame)
         case .authentication, .grant, .pathChallenge, .pathResponse, .relay, .addresses:
-            lanes.output.events.append(.endpointFrame(frame))
+            endpoint(frame)
         default: try lanes.receive(frame, now: now)
         }
     }
@@ -433,7 +434,7 @@ package final class Connection {
     private func didHearPeer(now: Instant) {
         lastHeard = max(lastHeard, now)
         recovery.didHearPeer()
-        if exchange(&isQuiet, with: false) { lanes.output.events.append(.heard) }
+        if exchange(&isQuiet, with: false) { lanes.output.emit(.heard) }
     }
 
     // MARK: Timers
@@ -443,7 +444,7 @@ package final class Connection {
         let hasKeys: Bool = !recovery.spaces.isEmpty
         if !isQuiet, hasKeys, now.since(lastHeard) >= quietAfter {
             isQuiet = true
-            if !isClosed { lanes.output.events.append(.quiet) }
+            if !isClosed { lanes.output.emit(.quiet) }
         }
         guard !isClosed else { return }
         if recovery.advance(to: now) { isPingOwed = true }

@@ -154,8 +154,4 @@ package enum ConnectionEvent: Hashable, Sendable {
     case quiet
     /// The first packet after a silence came.
     case heard
-    /// A frame that concerns the endpoint: AUTH, GRANT, PATH_CHALLENGE, PATH_RESPONSE, RELAY.
-    indirect case endpointFrame(Frame)
-    /// The peer ended the connection.
-    case closedByPeer(CloseReason, text: String)
 }

@@ -50,15 +50,11 @@ package struct Endpoint: ~Copyable {
     package var hasEvents: Bool { !context.events.isEmpty }
 
     /// Takes the oldest event; events wait without a limit, so take all after each datagram or timer.
-    package mutating func nextEvent() -> EndpointEvent? {
-        guard context.events.isMessageNext else { return context.events.popEvent() }
-        let next: PeerMessage = takeMessage()
-        return .connection(next.peer, .received(next.message))
-    }
+    package mutating func nextEvent() -> EndpointEvent? { context.events.next() }
 
     /// Whether the oldest event is a message on a channel above `channel`.
     package mutating func isMessageNext(above channel: ChannelNumber) -> Bool {
-        context.events.isMessageNext && context.events.messages[0].message.channel > channel
+        context.events.isMessageNext(above: channel)
     }
 
     /// Takes the oldest event, which must be a message, at less cost than ``nextEvent()``.
@@ -407,9 +403,7 @@ package struct Endpoint: ~Copyable {
 
     /// Withdraws a message, unless the peer has all of it.
     package mutating func cancel(_ token: SendToken, to peer: NodeID, now: Instant) {
-        guard let found = table.connected(peer) else { return }
-        found.wake().cancel(token)
-        table.drain(found, now: now)
+        table.connected(peer)?.wake().cancel(token)
     }
 
     /// Measures the link to a peer, unless other traffic has done so since `instant`.

@@ -14,7 +14,7 @@ final class EndpointContext {
     var admission: Admission = Admission()
     var amplification: AmplificationLimit = AmplificationLimit()
     var statistics: EndpointStatistics = EndpointStatistics()
-    var events: EventQueue<PeerMessage, EndpointEvent> = EventQueue()
+    let events: TransportEvents = TransportEvents()
     /// The datagrams that leave with the next poll, before those of the connections.
     var outbox: [(path: NetworkPath, bytes: [UInt8])] = []
     /// When the first peer other than the most recent one has work; see ``PeerList``.

@@ -56,7 +56,7 @@ final class Peer {
 
     init(_ claim: Authentication, on path: NetworkPath, context: EndpointContext, now: Instant) {
         (nodeID, incarnation, self.context) = (claim.nodeID, claim.incarnation, context)
-        connection = Self.makeConnection(context, now: now)
+        connection = Self.connect(nodeID, context, now: now)
         paths = PathManager(path, now: now)
         relayBudget = TokenBucket(perSecond: Self.relayRate, burst: 250_000, now: now)
         let rate: Double = context.configuration.peerRate
@@ -75,7 +75,7 @@ final class Peer {
         wake()
     }
 
-    func resetConnection(now: Instant) { connection = Self.makeConnection(context, now: now) }
+    func resetConnection(now: Instant) { connection = Self.connect(nodeID, context, now: now) }
 
     /// Makes the peer due, and returns its connection.
     @inline(__always)
@@ -94,10 +94,15 @@ final class Peer {
         return connection
     }
 
-    private static func makeConnection(_ context: EndpointContext, now: Instant) -> Connection {
+    private static func connect(
+        _ id: NodeID,
+        _ context: EndpointContext,
+        now: Instant
+    ) -> Connection {
         // Each connection advances the generator, on which recorded traces depend.
         _ = context.chance.next()
-        return Connection(configuration: context.configuration.transport, now: now)
+        let limits: TransportConfiguration = context.configuration.transport
+        return Connection(configuration: limits, peer: id, events: context.events, now: now)
     }
 
     // MARK: Keys

@@ -143,9 +143,10 @@ final class PeerTable {
         guard !peer.isGated || passesGate(content, peer: peer, now: now) else { return }
         do {
             try peer.wakeForTraffic().receive(content, space: keys.space, number: number, now: now)
-            drain(peer, on: path, now: now)
+            {
+                if !receive($0, from: peer, on: path, now: now) { violate(peer, now: now) }
+            }
         } catch {
-            drain(peer, now: now)
             violate(peer, now: now)
         }
     }
@@ -175,37 +176,11 @@ final class PeerTable {
         return isNew
     }
 
-    /// Passes a connection's events to the owner, except for those that concern the endpoint.
-    func drain(_ peer: Peer, on path: NetworkPath? = nil, now: Instant) {
-        while let event = nextEvent(of: peer) {
-            switch event {
-            case .endpointFrame(let frame):
-                guard receive(frame, from: peer, on: path, now: now) else {
-                    return violate(peer, now: now)
-                }
-            case .closedByPeer(let reason, _): return end(peer, .closed(reason), now: now)
-            default: context.events.append(.connection(peer.nodeID, event))
-            }
-        }
-    }
-
-    /// Passes a connection's messages on up to its next other event, and returns that.
-    @inline(__always)
-    private func nextEvent(of peer: Peer) -> ConnectionEvent? {
-        let connection: Connection = peer.connection
-        while connection.lanes.output.events.isMessageNext {
-            context.events.append(
-                message: PeerMessage(peer: peer.nodeID, message: connection.takeMessage())
-            )
-        }
-        return connection.hasEvents ? connection.nextEvent() : nil
-    }
-
     /// Returns `false` if the peer must not send this frame.
     private func receive(
         _ frame: Frame,
         from peer: Peer,
-        on path: NetworkPath?,
+        on path: NetworkPath,
         now: Instant
     ) -> Bool {
         switch frame {
@@ -217,7 +192,8 @@ final class PeerTable {
             }
             peer.grant.bytes = bytes
             context.events.append(.granted(secret, by: peer.nodeID))
-        default: if let path { router.receive(frame, from: peer, on: path, now: now) }
+        case .close(let reason, _): end(peer, .closed(reason), now: now)
+        default: router.receive(frame, from: peer, on: path, now: now)
         }
         return true
     }
@@ -236,7 +212,6 @@ final class PeerTable {
             }
             peer.connection.advance(to: now)
             router.probePaths(of: peer, now: now)
-            if peer.connection.hasEvents { drain(peer, now: now) }
         }
     }
 
@@ -254,10 +229,7 @@ final class PeerTable {
 
     func poll(into batch: inout DatagramBatch, now: Instant) {
         if now >= nextMemoryCheck { limitMemory(now: now) }
-        list.forEachDue(at: now) { peer in
-            peer.poll(into: &batch, now: now)
-            if peer.connection.hasEvents { drain(peer, now: now) }
-        }
+        list.forEachDue(at: now) { $0.poll(into: &batch, now: now) }
     }
 
     /// Returns when ``advance(to:renew:)`` is due next.
@@ -338,12 +310,6 @@ final class PeerTable {
     private func finishConnection(of peer: Peer, _ reason: DisconnectReason, now: Instant) {
         peer.wake().abandon()
         if peer.isConnected {
-            while let event = nextEvent(of: peer) {
-                switch event {
-                case .endpointFrame, .closedByPeer: continue
-                default: context.events.append(.connection(peer.nodeID, event))
-                }
-            }
             context.events.append(
                 .disconnected(peer: peer.nodeID, incarnation: peer.incarnation, reason: reason)
             )

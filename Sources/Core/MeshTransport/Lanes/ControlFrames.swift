@@ -90,9 +90,3 @@ final class ControlFrames {
         return packet.append(.control(machine: machine.rawValue, bytes))
     }
 }
-
-/// Collects what the lanes have to tell the layer above, and the peer.
-final class LaneOutput {
-    var events: EventQueue<ReceivedMessage, ConnectionEvent> = EventQueue()
-    let frames: ControlFrames = ControlFrames()
-}

@@ -36,7 +36,7 @@ final class FastReceiver {
         _ header: FastHeader,
         _ bytes: RawSpan,
         name: [UInt8]?,
-        events: inout EventQueue<ReceivedMessage, ConnectionEvent>,
+        output: LaneOutput,
         now: Instant
     ) throws(ProtocolViolation) {
         let (channel, key): (ChannelNumber, UInt64) = (header.channel, header.key)
@@ -69,19 +69,15 @@ final class FastReceiver {
         )
         guard name != nil else { return hold(message) }
         counts.received += 1
-        events.append(message: message)
+        output.deliver(message)
     }
 
     /// Delivers the messages that waited for a channel's name.
-    func open(
-        _ channel: ChannelNumber,
-        name: [UInt8],
-        events: inout EventQueue<ReceivedMessage, ConnectionEvent>
-    ) {
+    func open(_ channel: ChannelNumber, name: [UInt8], output: LaneOutput) {
         for var message in early where message.channel == channel {
             message.name = name
             counts.received += 1
-            events.append(message: message)
+            output.deliver(message)
         }
         early.removeAll { $0.channel == channel }
     }

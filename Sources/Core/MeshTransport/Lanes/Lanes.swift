@@ -4,7 +4,7 @@ import MeshWire
 ///
 /// It passes each frame to the component that it concerns, and knows nothing of packet numbers or keys.
 final class Lanes: RecoveryObserver {
-    let output: LaneOutput = LaneOutput()
+    let output: LaneOutput
     let sender: ReliableSender
     let receiver: ReliableReceiver
     private(set) var areSettingsAcknowledged: Bool = false
@@ -16,9 +16,14 @@ final class Lanes: RecoveryObserver {
     private(set) var decoder: ParityDecoder?
     private var nextToken: UInt64 = 0
 
-    init(configuration: TransportConfiguration, firstSequence: UInt64, rate: SendRate, now: Instant)
-    {
-        self.rate = rate
+    init(
+        configuration: TransportConfiguration,
+        firstSequence: UInt64,
+        rate: SendRate,
+        output: LaneOutput,
+        now: Instant
+    ) {
+        (self.rate, self.output) = (rate, output)
         sender = ReliableSender(
             configuration: configuration,
             firstSequence: firstSequence,
@@ -204,7 +209,7 @@ final class Lanes: RecoveryObserver {
         }
         guard let channel = try receiver.channel(header.channel, now: now) else { return true }
         let name: [UInt8]? = channel.isOpen ? channel.name : nil
-        try fastReceiver.receive(header, bytes, name: name, events: &output.events, now: now)
+        try fastReceiver.receive(header, bytes, name: name, output: output, now: now)
         return true
     }
 
@@ -219,7 +224,7 @@ final class Lanes: RecoveryObserver {
         case .channelOpen(let channel, _, let name):
             guard let opened = try receiver.receiveOpen(channel, name: name, now: now)
             else { return }
-            fastReceiver.open(channel, name: name, events: &output.events)
+            fastReceiver.open(channel, name: name, output: output)
             try receiver.drain(opened)
         case .channelClose(let channel, let final):
             try receiver.receiveClose(channel, final: final, now: now)

@@ -4,7 +4,7 @@ import MeshWire
 struct ReceiveWindow: Sendable {
     /// The bytes that have arrived, each offset counted once.
     private var received: UInt64 = 0
-    /// The bytes that the layer above has taken, or that the sender gave up.
+    /// The bytes that were delivered, or that the sender gave up.
     private var released: UInt64 = 0
     /// The limit that the peer was told.
     private var limit: UInt64

@@ -2,7 +2,7 @@ import MeshWire
 
 /// Reassembles and orders the peer's reliable messages, and grants it flow control credit.
 ///
-/// Every byte counts against the window of its channel and of the connection until it is released.
+/// Every byte counts against the window of its channel and of the connection until it is delivered or cancelled.
 final class ReliableReceiver {
     /// Whether windows may grow; the endpoint forbids it when the node's memory is used up.
     var windowsMayGrow: Bool = true
@@ -179,12 +179,6 @@ final class ReliableReceiver {
 
     // MARK: Flow control
 
-    /// Returns the credit of a message that the layer above has taken.
-    func release(_ count: Int, of number: ChannelNumber) {
-        releaseConnection(count)
-        if let channel = channels.channel(number) { releaseChannel(count, channel) }
-    }
-
     /// Returns the frame with the new limit of a channel, or with `nil` of the connection.
     func windowUpdate(
         for number: ChannelNumber?,
@@ -285,6 +279,8 @@ final class ReliableReceiver {
         _ channel: IncomingChannel
     ) {
         deliveredCount += 1
+        releaseConnection(bytes.count)
+        releaseChannel(bytes.count, channel)
         let message = ReceivedMessage(
             bytes: bytes,
             channel: channel.number,
@@ -292,7 +288,7 @@ final class ReliableReceiver {
             lane: .reliable,
             sequence: sequence
         )
-        output.events.append(message: message)
+        output.deliver(message)
     }
 
     private func closeIfFinished(
@@ -300,7 +296,7 @@ final class ReliableReceiver {
     ) throws(ProtocolViolation) {
         guard channel.isOpen, channel.final == channel.next else { return }
         channels.remove(at: channels.position(of: channel.number))
-        output.events.append(.channelClosed(channel.number))
+        output.emit(.channelClosed(channel.number))
         slotCount -= channel.slots.count
         lastClosed = channel.number
         _ = closed.insert(channel.number)

@@ -74,7 +74,7 @@ final class ReliableSender {
         for channel in channels.removeAll() {
             for message in channel.messages.elements
             where message.state == .live && message.reportsOutcome {
-                output.events.append(
+                output.emit(
                     .outcome(SendToken(channel: channel.number, number: message.token), .peerLost)
                 )
             }
@@ -133,7 +133,7 @@ final class ReliableSender {
             channel.messages[place].end(.cancelled)
             // The overhead counts until the entry leaves the queue.
             dequeue(cost: message.byteCount, channel)
-            if message.reportsOutcome { output.events.append(.outcome(token, outcome)) }
+            if message.reportsOutcome { output.emit(.outcome(token, outcome)) }
         }
         schedule(channel)
     }
@@ -155,7 +155,7 @@ final class ReliableSender {
         assert(queuedCost >= channel.queuedCost)
         if channel.messages[place].reportsOutcome {
             let token = SendToken(channel: channel.number, number: channel.messages[place].token)
-            output.events.append(.outcome(token, outcome))
+            output.emit(.outcome(token, outcome))
         }
         if hasRefused || channel.hasRefused { reportRoom(channel) }
     }
@@ -171,7 +171,7 @@ final class ReliableSender {
         func report(_ channel: OutgoingChannel) {
             guard channel.hasRefused, channel.queuedCost <= queueLimit.channel / 2 else { return }
             channel.hasRefused = false
-            output.events.append(.windowOpened(channel.number))
+            output.emit(.windowOpened(channel.number))
         }
         if exchange(&hasRefused, with: false) {
             channels.elements.forEach(report)
