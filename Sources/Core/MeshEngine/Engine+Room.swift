@@ -318,6 +318,7 @@ extension Engine {
         upkeep = Upkeep()
         playback.isClockRequested = false
         publish([], of: nil, now: now)
+        takeMessagingEvents()
         reviewPlayback(now: now)
     }
 }
