@@ -82,11 +82,12 @@ final class EngineWorld {
     /// Steps 4 and 5 of the loop.
     func drive(_ index: Int) {
         let node = nodes[index]
-        var outlets = Outlets()
-        node.deadline = node.engine.poll(now: now, into: &outlets)
-        node.events.append(contentsOf: outlets.events)
-        for entry in outlets.batch.entries {
-            var bytes = outlets.batch.bytes(of: entry)
+        var batch = DatagramBatch()
+        node.deadline = node.engine.poll(now: now, into: &batch)
+        let events = node.engine.events.removeAll()
+        node.events.append(contentsOf: events)
+        for entry in batch.entries {
+            var bytes = batch.bytes(of: entry)
             sent.append((index, entry.destination, bytes))
             alter(&bytes)
             guard hasMulticast || entry.destination != .discovery else { continue }
@@ -100,7 +101,7 @@ final class EngineWorld {
                 }
             )
         }
-        for report in node.readers.consume(outlets.events, now: now) {
+        for report in node.readers.consume(events, now: now) {
             command(index, .messaging(.report(report)))
         }
     }

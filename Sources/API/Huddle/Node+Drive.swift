@@ -81,11 +81,7 @@ extension Node {
             take(batch.bytes(of: datagram), on: path, isDiscovery: isDiscovery, now: now)
         }
         // Readers on this thread answer within the turn, and those of others begin sooner.
-        while outlets.events.isEmpty, let batch = engine.takeBatch(now: now) {
-            registry[batch.session].receive(batch, on: self)
-            loop.spoke()
-        }
-        engine.hear(now: now, into: &outlets.events)
+        engine.finishInputs(now: now)
         deliverEvents()
     }
 
@@ -136,7 +132,7 @@ extension Node {
         guard !timers.isEmpty else { return }
         takeSends()
         transmit()
-        guard !outlets.events.isEmpty else { return }
+        guard !engine.events.isEmpty else { return }
         isDirty = true
         loop.wake()
     }
@@ -149,8 +145,8 @@ extension Node {
     private func transmit() {
         isDirty = false
         let now: Instant = loop.turnInstant
-        let deadline: Instant? = engine.poll(now: now, into: &outlets)
-        if !outlets.batch.isEmpty { send(&outlets.batch, now: now) }
+        let deadline: Instant? = engine.poll(now: now, into: &outgoing)
+        if !outgoing.isEmpty { send(&outgoing, now: now) }
         sends.refund(engine.messaging.takeAllowance())
         loop.arm(timers[0], at: deadline)
         if let delayed = socket.deadline { loop.arm(timers[1], at: delayed) }
@@ -168,9 +164,8 @@ extension Node {
     }
 
     private func deliverEvents() {
-        guard !outlets.events.isEmpty else { return }
-        deliver(outlets.events)
-        outlets.events.clear()
+        guard !engine.events.isEmpty else { return }
+        deliver(engine.events)
         loop.spoke()
     }
 

@@ -11,11 +11,17 @@ import Synchronization
 // Step 5 of the run loop: hands the engine's events to whoever waits or listens.
 
 extension Node {
-    func deliver(_ events: [Event]) {
+    /// Passes on the events that wait now; those that this causes wait for the next poll.
+    func deliver(_ events: EngineEvents) {
         var isRoomChanged = false
-        for event in events {
-            if case .room = event { isRoomChanged = true }
-            hear(event)
+        for _ in 0..<events.count {
+            if events.isBatchNext {
+                let batch: MessageBatch = events.removeBatch()
+                registry[batch.session].receive(batch, on: self)
+            } else if let event = events.next() {
+                if case .room = event { isRoomChanged = true }
+                hear(event)
+            }
         }
         guard isRoomChanged else { return }
         publishHosts()

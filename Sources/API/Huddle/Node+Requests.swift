@@ -134,7 +134,10 @@ extension Node {
     func abandonAll() {
         takeSends()
         requests.abandonAll()
-        engine.messaging.abandon(dispatch)
+        engine.messaging.abandon()
+        for case .messaging(let event) in engine.events.removeAll() {
+            if case .undelivered = event { dispatch(event) }
+        }
         registry.close()
         roomUpdates.finish()
         peerChanges.finish()

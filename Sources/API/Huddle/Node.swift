@@ -43,7 +43,7 @@ public actor Node {
     // MARK: The run loop's (`Node+Drive.swift`)
 
     var engine: Engine
-    var outlets = Outlets()
+    var outgoing: DatagramBatch = DatagramBatch()
     let socket: FaultySocket
     let discovery: DiscoverySockets?
     var host: HostNetwork?

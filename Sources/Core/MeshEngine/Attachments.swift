@@ -147,7 +147,7 @@ package final class Attachments {
         lane.drain(peer, endpoint: &endpoint, now: now)
     }
 
-    func poll(endpoint: inout Endpoint, now: Instant, into output: inout [Event]) {
+    func poll(endpoint: inout Endpoint, now: Instant, into output: EngineEvents) {
         if let deadline, deadline <= now {
             exchange.advance(to: now)
         } else if !needsPoll {
@@ -161,7 +161,7 @@ package final class Attachments {
         } while needsPoll
         waits = waits.compactMap { review($0, now: now) }
         deadline = waits.map(\.expiry).reduce(exchange.deadline, earliest)
-        output += events.map(Event.attachment)
+        output.append(contentsOf: events.map(Event.attachment))
         events = []
     }
 

@@ -260,8 +260,7 @@ extension Engine {
     /// Emits room changes after the messages that precede them, and before those they admit.
     mutating func publish(_ changes: [RoomEvent], of room: RoomState?, now: Instant) {
         messaging.update(room, changes: changes, process: process, now: now)
-        takeMessagingEvents()
-        events += changes.map(Event.room)
+        events.append(contentsOf: changes.map(Event.room))
         messaging.apply(changes, endpoint: &endpoint)
         attachments.update(room, changes: changes, process: process, now: now)
     }

@@ -113,7 +113,7 @@ extension Engine {
         }
         let granted: RoomRecord = completed(record)
         forgetRoom(now: now)
-        events += [.roomPhase(.none), .invitedBack(request, granted)]
+        events.append(contentsOf: [.roomPhase(.none), .invitedBack(request, granted)])
     }
 }
 

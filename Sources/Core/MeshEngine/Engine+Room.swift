@@ -113,7 +113,7 @@ extension Engine {
     /// Ends the wait of a node that is in the room, but lacks a quorum or a working disk.
     mutating func waitAsMember(_ record: RoomRecord, request: RequestID) {
         membership = .member(record)
-        events += [.roomPhase(.joined), .joined(request)]
+        events.append(contentsOf: [.roomPhase(.joined), .joined(request)])
     }
 
     private mutating func foundAgain(_ record: RoomRecord, now: Instant) {
@@ -318,7 +318,6 @@ extension Engine {
         upkeep = Upkeep()
         playback.isClockRequested = false
         publish([], of: nil, now: now)
-        takeMessagingEvents()
         reviewPlayback(now: now)
     }
 }

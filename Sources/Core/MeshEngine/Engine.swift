@@ -10,9 +10,9 @@ package import MeshWire
 /// The run loop, numbered alike here, in `Node+Drive.swift` and in `SimulatedNode.swift`:
 /// 1. wait for readiness, the deadline or a command;
 /// 2. read the clock once;
-/// 3. ``handle(_:now:)`` each input of the batch; who likes to hand out its events at once may ``hear(now:into:)``;
+/// 3. ``handle(_:now:)`` each input of the batch; ``finishInputs(now:)`` makes their events available at once;
 /// 4. ``poll(now:into:)`` once: it drains everything and answers with the next deadline;
-/// 5. send the batch, hand out the events, empty the outlets, arm the deadline, go to 1.
+/// 5. send the batch, take the ``events``, arm the deadline, go to 1.
 ///
 /// Nothing is handled between 4 and 5. The engine has no clock, no socket and no chance of its own:
 /// the same inputs at the same instants give the same bytes. It composes ``Endpoint`` (connections),
@@ -51,7 +51,7 @@ package struct Engine: ~Copyable {
     var replacedAt: Instant?
     var contacts = Contacts()
     var directory: Directory = Directory()
-    package let messaging: Messaging = Messaging()
+    package let messaging: Messaging
     package let attachments: Attachments
     private(set) var deferred: DeferredCommands = DeferredCommands()
     var operations = Operations()
@@ -64,7 +64,8 @@ package struct Engine: ~Copyable {
     var observer = RoomObserver(seen: .empty)
     /// The nodes with a live pair, sorted by identity.
     var links: [Link] = []
-    var events: [Event] = []
+    /// What the driver has to pass on; it has no limit, so take all after each poll.
+    package let events: EngineEvents = EngineEvents()
     private var consensusOutput = ConsensusOutput()
     /// Whether anything but traffic has happened since the last maintenance.
     ///
@@ -103,6 +104,7 @@ package struct Engine: ~Copyable {
             secrets: secrets.fork(),
             now: now
         )
+        messaging = Messaging(events: events)
         attachments = Attachments(seed: configuration.seed)
         playback = PlaybackDuties(generator: generator.stream("clock"))
         self.secrets = secrets.fork()
@@ -133,25 +135,16 @@ package struct Engine: ~Copyable {
         messaging.post(&message, unattended, endpoint: &endpoint, now: now)
     }
 
-    /// Takes the next messages for the application, unless another event has to precede them.
+    /// Ends step 3: turns the inputs so far into ``events``, before anything is built or sent.
     ///
-    /// It is a shortcut before ``hear(now:into:)``, which would pass them through its list.
-    package mutating func takeBatch(now: Instant) -> MessageBatch? {
+    /// A reader on the driver's thread can then get its reply into the packets of this turn.
+    package mutating func finishInputs(now: Instant) {
         receiveMessages(now: now)
-        return events.isEmpty ? messaging.takeBatch() : nil
-    }
-
-    /// Ends step 3: what the inputs so far tell the application, before anything is built or sent.
-    ///
-    /// What answers on the driver's own thread so gets its answers into the packets of this turn.
-    package mutating func hear(now: Instant, into events: inout [Event]) {
-        receiveMessages(now: now)
-        if endpoint.hasEvents { _ = settle(now: now) } else { takeMessagingEvents() }
-        self.events.drain(into: &events)
+        if endpoint.hasEvents { _ = settle(now: now) }
     }
 
     /// Step 4: runs what is due, drains every machine and answers with the next deadline.
-    package mutating func poll(now: Instant, into outlets: inout Outlets) -> Instant? {
+    package mutating func poll(now: Instant, into batch: inout DatagramBatch) -> Instant? {
         endpoint.advance(to: now)
         if inspectConsensus({ $0.isDue(at: now) }) == true {
             tellHeard()
@@ -161,13 +154,12 @@ package struct Engine: ~Copyable {
             exchange(&needsMaintenance, with: false) || maintenanceDeadline ?? .distantFuture <= now
         if isDue { maintain(now: now) }
         var deadline = settle(now: now)
-        deadline = earliest(deadline, endpoint.poll(now: now, into: &outlets.batch))
+        deadline = earliest(deadline, endpoint.poll(now: now, into: &batch))
         // Building packets can end sends; what follows from that is drained at once.
         if endpoint.hasEvents { deadline = earliest(deadline, settle(now: now)) }
         if isDue || needsMaintenance {
-            maintenanceDeadline = finishMaintenance(now: now, into: &outlets.batch)
+            maintenanceDeadline = finishMaintenance(now: now, into: &batch)
         }
-        events.drain(into: &outlets.events)
         deadline = earliest(deadline, earliest(maintenanceDeadline, messaging.deadline))
         return earliest(deadline, earliest(attachments.deadline, deferred.deadline))
     }
@@ -261,13 +253,8 @@ package struct Engine: ~Copyable {
             perform(command, now: now)
             hasCommands = true
         }
-        takeMessagingEvents()
-        attachments.poll(endpoint: &endpoint, now: now, into: &events)
+        attachments.poll(endpoint: &endpoint, now: now, into: events)
         return hasCommands
-    }
-
-    mutating func takeMessagingEvents() {
-        while messaging.hasEvents { events.append(.messaging(messaging.takeEvent())) }
     }
 
     private mutating func takeConsensusOutput(now: Instant) {

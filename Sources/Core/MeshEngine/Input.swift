@@ -9,19 +9,3 @@ package enum Input: ~Copyable, ~Escapable {
     /// The application wants something.
     case command(Command)
 }
-
-/// What an engine hands out; the caller sends, delivers and empties it.
-package struct Outlets: Sendable {
-    /// Datagrams to send, in order.
-    package var batch = DatagramBatch()
-    /// What the application should hear, in order.
-    package var events: [Event] = []
-
-    package init() {}
-
-    /// Forgets what was handed out and keeps the memory.
-    package mutating func removeAll() {
-        batch.removeAll()
-        events.removeAll(keepingCapacity: true)
-    }
-}

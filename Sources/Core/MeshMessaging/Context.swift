@@ -17,13 +17,15 @@ final class Context {
     var stateDeadline: Instant?
     /// When idle transport channels must be closed; `nil` while no connection is short of them.
     var reclaimDeadline: Instant?
-    var events: Ring<MessagingEvent> = Ring()
+    let events: any MessagingEventSink
     var submissions: [Messaging.Submission] = []
     /// The allowance of the posted sends that were accepted since the driver last asked.
     var allowance: Int = 0
     /// The peers with acknowledgments to send.
     var unflushed: [Peer] = []
     var statistics: MessagingStatistics = MessagingStatistics()
+
+    init(events: any MessagingEventSink) { self.events = events }
 }
 
 /// Who is in each session, and who left within the grace period.

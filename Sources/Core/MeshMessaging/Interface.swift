@@ -57,6 +57,13 @@ package enum MessagingEvent: Sendable {
     indirect case moveAnswered(RequestID, Result<LogRecord, ProtocolFailure>)
 }
 
+/// Takes the notifications of ``Messaging`` as they occur.
+package protocol MessagingEventSink: AnyObject {
+    func append(_ event: consuming MessagingEvent)
+    /// The same as appending `received`, without a copy of the batch.
+    func append(batch: consuming MessageBatch)
+}
+
 /// Why a state request or a proposal has no result.
 package enum ProtocolFailure: Error, Hashable, Sendable {
     case notJoined

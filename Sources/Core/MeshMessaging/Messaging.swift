@@ -10,7 +10,7 @@ package final class Messaging {
     /// A command that a session protocol needs in the room's log.
     package typealias Submission = (request: RequestID, command: RoomCommand, session: SessionID)
 
-    private let context: Context = Context()
+    private let context: Context
     private let inbox: Inbox
     private let outbox: Outbox
     private var participations: [Participation] = []
@@ -20,7 +20,8 @@ package final class Messaging {
     private var hasBacklog: Bool = false
     private var protocolDeadline: Instant?
 
-    package init() {
+    package init(events: any MessagingEventSink) {
+        context = Context(events: events)
         inbox = Inbox(context)
         outbox = Outbox(context)
     }
@@ -68,19 +69,6 @@ package final class Messaging {
         in session: SessionID
     ) -> [UInt8]? {
         participation(session)?.latest.value(name, of: participant)
-    }
-
-    package var hasEvents: Bool { !context.events.isEmpty }
-
-    /// Takes the oldest event, of which there must be one.
-    package func takeEvent() -> MessagingEvent { context.events.removeFirst() }
-
-    /// Takes the oldest event if it is `received`.
-    package func takeBatch() -> MessageBatch? {
-        guard hasEvents, case .received = context.events[0],
-            case .received(let batch) = context.events.removeFirst()
-        else { return nil }
-        return batch
     }
 
     /// The longest round-trip timeout to a peer, which the engine keeps current.
@@ -169,12 +157,9 @@ package final class Messaging {
     package func takeAllowance() -> Int { exchange(&context.allowance, with: 0) }
 
     /// Reports the unfinished posted sends as `undelivered`, because the driver stops.
-    package func abandon(_ report: (MessagingEvent) -> Void) {
+    package func abandon() {
         for stream in outbox.streams {
             for delivery in stream.deliveries { delivery.send.abandon() }
-        }
-        for event in context.events.removeAll() {
-            if case .undelivered = event { report(event) }
         }
     }
 
@@ -379,7 +364,7 @@ package final class Messaging {
             } else if own.map({ $0.transfer.covers(batch) }) ?? stream.covered.covers(batch) {
                 context.statistics.covered += UInt64(batch.payloads.count)
             } else {
-                context.events.append(.received(batch))
+                context.events.append(batch: batch)
                 if stream.isReliable { continue }
             }
             inbox.release(Release(batch, isRead: true))

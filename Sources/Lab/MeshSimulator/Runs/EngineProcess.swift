@@ -25,7 +25,6 @@ package final class EngineProcess: MeshProcess {
 
     private var engine: Engine
     private let disk: SimulatedDisk?
-    private var outlets = Outlets()
 
     /// Seconds since 1970 at the world's beginning; any recent time would do.
     private static let unixOrigin: Int64 = 1_800_000_000
@@ -116,7 +115,6 @@ package final class EngineProcess: MeshProcess {
         into batch: inout DatagramBatch,
         events: inout [Event]
     ) -> Instant? {
-        swap(&outlets.batch, &batch)
         var deadline: Instant?
         var commands: [Command] = []
         while let (id, isStored) = disk?.finish(now: now) {
@@ -124,15 +122,15 @@ package final class EngineProcess: MeshProcess {
         }
         repeat {
             for command in commands { handle(command: command, now: now) }
-            deadline = engine.poll(now: now, into: &outlets)
-            deadline = earliest(deadline, client?.poll(&outlets.events, of: engine, now: now))
-            for case .store(let write) in outlets.events {
+            deadline = engine.poll(now: now, into: &batch)
+            var emitted: [Event] = engine.events.removeAll()
+            deadline = earliest(deadline, client?.poll(&emitted, of: engine, now: now))
+            for case .store(let write) in emitted {
                 disk?.begin(write, head: head.index, now: now)
             }
-            outlets.events.drain(into: &events)
+            emitted.drain(into: &events)
             commands = client?.calls.takeCommands() ?? []
         } while !commands.isEmpty
-        swap(&outlets.batch, &batch)
         if client != nil {
             let sent: Int = batch.entries.count { spendAllowance(bytes: $0.byteCount) }
             transfers += sent
