@@ -62,6 +62,8 @@ struct PolicerDetector: Sendable {
     private static let floodPackets: Double = 48
     /// The share of a flood's rate that is kept at least, in case an outage caused the loss.
     private static let floodShare: Double = 0.02
+    /// The most that counts as that rate in a start, which a full bucket lets grow without bound.
+    private static let startRate: Double = 25_000_000
     /// The share of the delivered rate at which a trial runs.
     private static let trialShare: Double = 0.96
     private static let firstStep: Double = 0.005
@@ -232,7 +234,8 @@ struct PolicerDetector: Sendable {
             // After a large bucket, too few packets pass to wait for significance.
             let offered: Double = min(episode.sendingRate(overAtLeast: .millisecond), limit)
             (phase, interval) = (.flood, (sentBytes, now))
-            cut(to: max(episode.deliveredRate, Self.floodShare * offered), now: now)
+            let proven: Double = path.isStarting ? min(offered, Self.startRate) : offered
+            cut(to: max(episode.deliveredRate, Self.floodShare * proven), now: now)
         }
     }
 
