@@ -6,13 +6,30 @@ import Testing
 @Suite("Connections through a policer") struct PolicerTests {
     @Test(
         "a transfer uses 80 % of the rate and loses under a tenth of its packets",
-        arguments: [(2, 0.002, 15_000), (2, 0.02, 200_000), (2, 0.1, 60_000), (10, 0.004, 60_000)]
+        arguments: [
+            (2, 0.002, 15_000), (2, 0.002, 500_000), (2, 0.02, 200_000), (2, 0.1, 60_000),
+            (10, 0.004, 60_000),
+        ]
     )
     func transfer(megabits: Double, roundTrip: Double, burstBytes: Int) {
         let link = FlowLink(megabits: megabits, roundTrip: roundTrip, buffer: 1)
         var run = link.policed(burstBytes: burstBytes)
         #expect(run.measure(from: 0, to: 20).rates[0] >= 0.8 * link.capacity)
         #expect(run.droppedShare < 0.1)
+    }
+
+    @Test("a first transfer ignores the round trip of its handshake", arguments: [0.02, 0.1])
+    func delayAfterHandshake(roundTrip: Double) {
+        let link = FlowLink(megabits: 30, roundTrip: roundTrip, buffer: 1)
+        var run = FlowLink(megabits: 30, roundTrip: 0.0001, buffer: 1).run([
+            FlowRun.Plan(.bulk(messageBytes: 16 << 10), start: .milliseconds(300))
+        ])
+        run.bottleneck.conditions = LinkConditions()
+        run.bottleneck.conditions.policer = Policer(bitsPerSecond: 30_000_000)
+        run.exchangeSettings()
+        run.run(until: .milliseconds(200))
+        (run.forward.conditions, run.backward.conditions) = (link.path, link.path)
+        #expect(run.measure(from: 2, to: 6).rates[0] >= 0.9 * link.capacity)
     }
 
     @Test("the sender follows a policer whose rate changes", arguments: [0.5, 5])

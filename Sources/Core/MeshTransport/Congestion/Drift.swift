@@ -107,8 +107,8 @@ struct Drift: Sendable {
 
     var rival = Rival()
     var lastFull = Instant.zero
-    /// When more than a trickle was last in flight.
-    private var lastBusy: Instant
+    /// When more than a trickle was last in flight; a new connection is idle.
+    private var lastBusy: Instant = Instant(nanoseconds: .min / 2)
     var now = Instant.zero
 
     @inline(__always)
@@ -121,7 +121,6 @@ struct Drift: Sendable {
         longBandwidth = .greatest(from: now)
         drained = now
         lastFull = now
-        lastBusy = now
         slice.began = now
     }
 

@@ -278,7 +278,7 @@ final class SendRate {
         // The recent minimum lags a round trip behind a queue that has just filled.
         let latest: Double = (samples.all.roundTrip?.inSeconds ?? 0) - congestion.baseTime
         let state: PolicerDetector.Path = PolicerDetector.Path(
-            roundTrip: minimumRoundTrip,
+            roundTrip: max(minimumRoundTrip, Nanoseconds(congestion.baseTime * 1e9)),
             packetBytes: packetBytes,
             isStarting: congestion.mode == .start,
             hasQueue: congestion.queueDelay > congestion.target / 2

@@ -159,6 +159,11 @@ package struct FlowRun {
         standstill = (now, now + time)
     }
 
+    /// Lets the connections measure their round trip now, as they do after a handshake.
+    package mutating func exchangeSettings() {
+        for flow in flows.indices where flows[flow].plan.source != .rival { settle(flow, .sender) }
+    }
+
     /// Lets time pass until the run has lasted so long.
     package mutating func run(until end: Duration) {
         let limit = Self.start + end
