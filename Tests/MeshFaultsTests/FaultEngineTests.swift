@@ -64,7 +64,7 @@ import Testing
         let deliveries = [
             Delivery(delay: .milliseconds(5)), Delivery(delay: .milliseconds(2), flippedBits: [0]),
         ]
-        held.hold([0, 0], address: address, deliveries: deliveries, now: .zero)
+        held.hold([0, 0], address: address, standsAlone: true, deliveries: deliveries, now: .zero)
         #expect(held.deadline == .zero + .milliseconds(2))
         let early = held.popDue(now: .zero + .milliseconds(1))
         let first = held.popDue(now: .zero + .milliseconds(2))
@@ -72,6 +72,7 @@ import Testing
         #expect(early == nil)
         #expect(first?.bytes == [1, 0])
         #expect(second?.bytes == [0, 0])
+        #expect(second?.standsAlone == true)
         #expect(held.deadline == nil)
     }
 }

@@ -88,6 +88,7 @@ package final class FaultySocket {
                     bytes,
                     address: address,
                     local: entry.source,
+                    standsAlone: entry.standsAlone,
                     deliveries: deliveries,
                     now: now
                 )
@@ -104,6 +105,7 @@ package final class FaultySocket {
         var due: DatagramBatch = DatagramBatch()
         while let datagram = outgoing.popDue(now: now) {
             due.append(datagram.bytes, to: .address(datagram.address), from: datagram.local)
+            if datagram.standsAlone { due.isolateLast() }
         }
         port.send(due)
         var received: [HeldDatagrams.Held] = []

@@ -170,7 +170,7 @@ extension Node {
     }
 
     private func releaseDelayed() {
-        for (address, local, bytes) in socket.releaseDue(now: loop.turnInstant) {
+        for (address, local, bytes, _) in socket.releaseDue(now: loop.turnInstant) {
             isDirty = true
             engine.handle(.datagram(bytes.raw, from: address, to: local), now: loop.turnInstant)
         }

@@ -6,7 +6,9 @@ package import MeshWire
 /// and counted, never silently (`60-lab.md` §2.4).
 package struct HeldDatagrams: Sendable {
     /// One datagram that waits.
-    package typealias Held = (address: SocketAddress, local: SocketAddress?, bytes: [UInt8])
+    package typealias Held = (
+        address: SocketAddress, local: SocketAddress?, bytes: [UInt8], standsAlone: Bool
+    )
 
     /// The most bytes that may wait, 64 MiB.
     package static let byteLimit = 64 << 20
@@ -27,6 +29,7 @@ package struct HeldDatagrams: Sendable {
         _ bytes: [UInt8],
         address: SocketAddress,
         local: SocketAddress? = nil,
+        standsAlone: Bool = false,
         deliveries: [Delivery],
         now: Instant
     ) {
@@ -38,7 +41,7 @@ package struct HeldDatagrams: Sendable {
             var copy = bytes
             delivery.corrupt(&copy)
             byteCount += copy.count
-            schedule.plan((address, local, copy), at: now + delivery.delay)
+            schedule.plan((address, local, copy, standsAlone), at: now + delivery.delay)
         }
     }
 

@@ -96,12 +96,12 @@ package actor Relay {
 
     private func flush() {
         var batch: DatagramBatch = DatagramBatch()
-        while let (client, _, bytes) = requests.popDue(now: loop.now) {
+        while let (client, _, bytes, _) = requests.popDue(now: loop.now) {
             batch.append(bytes, to: .address(server))
             clients[client]?.socket.send(batch)
             batch.removeAll()
         }
-        while let (client, _, bytes) = replies.popDue(now: loop.now) {
+        while let (client, _, bytes, _) = replies.popDue(now: loop.now) {
             batch.append(bytes, to: .address(client))
         }
         listener.send(batch)
