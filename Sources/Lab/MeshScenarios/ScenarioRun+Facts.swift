@@ -1,9 +1,16 @@
 import MeshConsensus
+import MeshFaults
 import MeshSimulator
 import MeshWire
 
 // Whether facts hold, and what is so instead.
 extension ScenarioRun {
+    private func overflowed(from index: Int) -> UInt64 {
+        world.faults.counters.reduce(0) {
+            $0 + ($1.link.from == index ? $1.counters.overflowed : 0)
+        }
+    }
+
     func nodes(_ who: Scenario.Who) -> [Int] {
         switch who {
         case .all:
@@ -52,6 +59,8 @@ extension ScenarioRun {
         case .outcome(let position, let outcome): return self.outcome(position, index) == outcome
         case .count(ScenarioCounters.discarded, let comparison):
             return comparison.holds(discarded[index])
+        case .count(ScenarioCounters.overflowed, let comparison):
+            return comparison.holds(overflowed(from: index))
         default: break
         }
         guard let process = world.nodes[index].process else { return false }
@@ -185,6 +194,8 @@ extension ScenarioRun {
             return "applied \(text(process.applied)), log \(process.appliedHash), "
                 + "state \(hexadecimal(SipHash.hash(process.stateBytes)))"
         case .count(ScenarioCounters.discarded, _): return "discarded \(discarded[index])"
+        case .count(ScenarioCounters.overflowed, _):
+            return "counts \(overflowed(from: index)) overflowed"
         case .count(let name, _):
             return "counts \(ScenarioCounters.value(name, of: process.statistics) ?? 0) \(name)"
         case .relay(let target, _):
