@@ -8,6 +8,8 @@ package final class EndpointProcess: MeshProcess {
     /// A message to one peer, or the wish to end.
     package enum Command {
         /// Send on the channel of this name; answered by `.outcome` or `.refused`.
+        ///
+        /// It waits while the channel's queue is full. An empty name selects a channel that closes behind the message.
         case send(to: NodeID, channel: String, [UInt8], SendOptions, request: UInt64)
         /// Close every pair.
         case close
@@ -39,6 +41,8 @@ package final class EndpointProcess: MeshProcess {
     private var nextDials: [Instant] = []
     private var channels: [Channel: ChannelNumber] = [:]
     private var requests: [NodeID: [SendToken: UInt64]] = [:]
+    /// The sends that wait for room in a channel's queue.
+    private var blocked: [NodeID: [ChannelNumber: [Command]]] = [:]
     private var connected: [NodeID: PeerConnection] = [:]
     private var isClosed = false
 
@@ -52,7 +56,11 @@ package final class EndpointProcess: MeshProcess {
         var room = generator.stream("room")
         var identitySecrets = SeededSecrets(seed: node.next())
         var roomSecrets = SeededSecrets(seed: room.next())
+        var configuration: EndpointConfiguration = EndpointConfiguration()
+        // So small that the workload fills it.
+        configuration.transport.channelQueueBytes = 128 << 10
         endpoint = Endpoint(
+            configuration: configuration,
             identity: Identity(from: &identitySecrets),
             incarnation: own.next(),
             secrets: SeededSecrets(seed: own.next()),
@@ -76,16 +84,22 @@ package final class EndpointProcess: MeshProcess {
 
     package func handle(datagram: RawSpan, from sender: SocketAddress, now: Instant) {
         endpoint.receive(datagram, from: sender, now: now)
-        drain()
+        drain(now: now)
     }
 
     package func handleTimer(now: Instant) {}
 
     package func handle(command: Command, now: Instant) {
+        perform(command, now: now)
+        drain(now: now)
+    }
+
+    private func perform(_ command: Command, now: Instant) {
         switch command {
         case .send(let peer, let name, let bytes, let options, let request):
-            do {
+            do throws(LaneError) {
                 let channel = try channel(name, options.lane, peer, now)
+                guard blocked[peer]?[channel] == nil else { throw .refused(.wouldBlock) }
                 let token = try endpoint.send(
                     bytes,
                     on: channel,
@@ -94,14 +108,19 @@ package final class EndpointProcess: MeshProcess {
                     now: now
                 )
                 if options.reportsOutcome { requests[peer, default: [:]][token] = request }
+                if name.isEmpty { endpoint.closeChannel(channel, to: peer, now: now) }
             } catch {
-                events.append(.refused(request: request))
+                guard error == .refused(.wouldBlock), options.lane == .reliable,
+                    let channel = channels[Channel(peer: peer, name: name)]
+                else {
+                    return events.append(.refused(request: request))
+                }
+                blocked[peer, default: [:]][channel, default: []].append(command)
             }
         case .close:
             isClosed = true
             endpoint.closeAll(reason: .leaving, now: now)
         }
-        drain()
     }
 
     private func channel(
@@ -117,7 +136,7 @@ package final class EndpointProcess: MeshProcess {
             name: Array(name.utf8),
             class: lane == .fast ? .fast : .normal
         )
-        channels[key] = number
+        if !name.isEmpty { channels[key] = number }
         return number
     }
 
@@ -127,10 +146,10 @@ package final class EndpointProcess: MeshProcess {
         events: inout [Event]
     ) -> Instant? {
         endpoint.advance(to: now)
-        drain()
+        drain(now: now)
         dial(now)
         let deadline = endpoint.poll(now: now, into: &batch)
-        drain()
+        drain(now: now)
         events.append(contentsOf: self.events)
         self.events.removeAll(keepingCapacity: true)
         return [deadline, isClosed ? nil : nextDials.min()].compactMap { $0 }.min()
@@ -148,7 +167,7 @@ package final class EndpointProcess: MeshProcess {
         }
     }
 
-    private func drain() {
+    private func drain(now: Instant) {
         while let event = endpoint.nextEvent() {
             switch event {
             case .connected(let connection):
@@ -167,6 +186,10 @@ package final class EndpointProcess: MeshProcess {
             case .connection(let peer, .outcome(let token, let outcome)):
                 guard let request = requests[peer]?.removeValue(forKey: token) else { continue }
                 events.append(.outcome(request: request, outcome))
+            case .connection(let peer, .windowOpened(let channel)):
+                for command in blocked[peer]?.removeValue(forKey: channel) ?? [] {
+                    perform(command, now: now)
+                }
             case .violation(let peer): events.append(.violation(peer))
             case .connection, .granted, .inviteUsed, .inviteBurned, .wrongGuess, .dialFailed,
                 .migrated:
@@ -179,5 +202,11 @@ package final class EndpointProcess: MeshProcess {
         // order: a filter keeps none
         channels = channels.filter { $0.key.peer != peer }
         requests[peer] = nil
+        let unsent: [Command] = (blocked.removeValue(forKey: peer) ?? [:]).sorted {
+            $0.key < $1.key
+        }.flatMap(\.value)
+        for case .send(_, _, _, _, let request) in unsent {
+            events.append(.refused(request: request))
+        }
     }
 }

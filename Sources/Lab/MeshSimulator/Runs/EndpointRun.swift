@@ -15,7 +15,12 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
     private var fast = FastFreshness()
     private var leavers: Set<Int> = []
 
-    private static let channels = ["chat", "moves"]
+    private static let channels = ["chat", "moves", ""]
+
+    /// Returns the channel within which a message keeps its order; one without a name is its own.
+    private static func channel(of message: ProbeMessage) -> Int {
+        channels[message.stream].isEmpty ? -Int(message.number) : message.stream
+    }
 
     /// Prepares the run of `options`; `observer` sees every event of the trace.
     package override init(_ options: RunOptions, observer: ((TraceEvent) -> Void)? = nil) {
@@ -127,7 +132,7 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
         case .reliable:
             let stream = ReliableOrder.Stream(
                 sender: probe.sender,
-                channel: probe.stream,
+                channel: Self.channel(of: probe),
                 receiver: life
             )
             try reliable.receive(probe.number, on: stream)
@@ -145,7 +150,7 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
             nextNumber += 1
             let number = nextNumber
             let isFast = draw.happens(0.4)
-            let stream = isFast ? 1 + Int(draw.next() % 3) : Int(draw.next() % 2)
+            let stream = isFast ? 1 + Int(draw.next() % 3) : Int(draw.next() % 3)
             let padding =
                 draw.happens(isFast ? 0.1 : 0.05)
                 ? Int(draw.next() % (isFast ? 6000 : 120_000)) : Int(draw.next() % 300)
@@ -162,7 +167,11 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
             } else {
                 options.acknowledgesAtOnce = draw.happens(0.3)
                 let entry = Sent(
-                    stream: .init(sender: life, channel: stream, receiver: self.life(other)),
+                    stream: .init(
+                        sender: life,
+                        channel: Self.channel(of: message),
+                        receiver: self.life(other)
+                    ),
                     number: number
                 )
                 sent[number] = entry
