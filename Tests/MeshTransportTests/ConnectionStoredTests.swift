@@ -74,6 +74,22 @@ struct ConnectionStoredTests {
         }
     }
 
+    @Test("a channel that closes before its CHANNEL_OPEN arrives still delivers")
+    func closedBeforeOpen() throws {
+        var pair = ConnectionPair()
+        pair.run(for: .milliseconds(500))
+        pair.link.isDown = true
+        let channel = try pair.left.openChannel(name: [1], class: .normal)
+        pair.run(for: .milliseconds(1))
+        pair.link.isDown = false
+        _ = try pair.left.send([7], on: channel, now: pair.now)
+        pair.left.closeChannel(channel)
+        pair.run(for: .seconds(1))
+        #expect(pair.received(.right).map(\.bytes) == [[7]])
+        #expect(pair.events[1].contains(.channelClosed(channel)))
+        #expect(pair.left.lanes.sender.channels.channel(channel) == nil)
+    }
+
     @Test("every acknowledged message is complete at the receiver")
     func acknowledgedMessages() throws {
         for seed in UInt64(1)...6 {

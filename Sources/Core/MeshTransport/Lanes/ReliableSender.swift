@@ -58,13 +58,13 @@ final class ReliableSender {
         return exchange(&nextChannel, with: nextChannel + 1)
     }
 
-    /// Ends a closing channel once the peer has all of its messages and `latest` values.
+    /// Ends a closing channel once the peer has its name, its messages and its `latest` values.
     @inline(__always)
     func continueClosing(_ channel: OutgoingChannel) {
         guard channel.isClosing, !channel.hasUnstarted else { return }
         if !exchange(&channel.isCloseQueued, with: true) {
             output.frames.enqueue(.channelClose(channel.number))
-        } else if channel.isCloseAcknowledged, channel.isDrained {
+        } else if channel.isOpenAcknowledged, channel.isCloseAcknowledged, channel.isDrained {
             channels.remove(at: channels.position(of: channel.number))
         }
     }
@@ -239,6 +239,7 @@ final class ReliableSender {
         if case .channelOpen(let number) = frame, let channel = channels.channel(number) {
             channel.isOpenAcknowledged = true
             schedule(channel)
+            continueClosing(channel)
         } else if case .channelClose(let number) = frame, let channel = channels.channel(number) {
             channel.isCloseAcknowledged = true
             continueClosing(channel)
