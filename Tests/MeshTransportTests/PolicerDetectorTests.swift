@@ -64,6 +64,23 @@ import Testing
         #expect(!sender.detector.needsReview)
     }
 
+    @Test(
+        "a very low limit is gone soon after its cause, which may have been a series of outages",
+        arguments: [12_000.0, 16_300, 20_000, 40_000]
+    )
+    func lowLimit(rate: Double) {
+        for packets in stride(from: 200, to: 3000, by: 170) {
+            var sender = Sender()
+            sender.send(packets, policedTo: rate)
+            var slowSeconds = 0.0
+            for _ in 0..<2000 {
+                sender.send(1)
+                if sender.detector.limit < 100_000 { slowSeconds += 1000 / sender.detector.limit }
+            }
+            #expect(slowSeconds < 12, "after \(packets) packets")
+        }
+    }
+
     @Test("loss that remains at a lower rate is tested once, and then accepted")
     func linkLoss() {
         var sender = Sender()

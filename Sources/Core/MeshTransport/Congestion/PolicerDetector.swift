@@ -75,6 +75,8 @@ struct PolicerDetector: Sendable {
     private static let longestTrial: Double = 0.4
     /// The seconds, besides one round trip, after which a doubtful limit rises however few packets it had.
     private static let longestStep: Double = 0.04
+    /// The same for a certain limit; it matters only below 1.5 Mbit/s.
+    private static let longestCertainStep: Double = 0.5
     private static let stepGrowth: Double = 1.4
     private static let largestStep: Double = 0.5
     /// The least number of packets in a trial, and between two steps.
@@ -182,7 +184,8 @@ struct PolicerDetector: Sendable {
         case .rising(let step, let ceiling):
             let isComplete: Bool =
                 packets >= Self.intervalPackets / (step < Self.largestStep ? 1 : 4)
-            if isDue, isComplete || !isCertain && overtime > Self.longestStep {
+            let longest: Double = isCertain ? Self.longestCertainStep : Self.longestStep
+            if isDue, isComplete || overtime > longest {
                 let next: Double = min(step * Self.stepGrowth, Self.largestStep)
                 (phase, interval) = (.rising(step: next, ceiling: ceiling), (sentBytes, now))
                 limit *= 1 + step
@@ -291,7 +294,7 @@ struct PolicerDetector: Sendable {
         // The link's own loss may have ended by chance, but hardly twice at the same rate,
         // and it is never nearly total.
         let earlier: Double = isConfirmed ? exchange(&lastRate, with: limit) : 0
-        if isConfirmed {
+        if isConfirmed, limit > Self.lowestRate {
             isCertain =
                 abs(limit - earlier) < Self.agreement * limit || trial.lossBefore > Self.certainLoss
         }
@@ -302,6 +305,8 @@ struct PolicerDetector: Sendable {
 
     private mutating func cut(to rate: Double, now: Instant) {
         (limit, expiry) = (max(rate, Self.lowestRate), now.adding(Self.memory))
+        // Outages cut to the floor too, where all trials agree and a cautious rise takes a minute.
+        if rate <= Self.lowestRate { isCertain = false }
     }
 
     private mutating func lift() {
