@@ -58,7 +58,7 @@ package final class EndpointProcess: MeshProcess {
         var roomSecrets = SeededSecrets(seed: room.next())
         var configuration: EndpointConfiguration = EndpointConfiguration()
         // So small that the workload fills it.
-        configuration.transport.channelQueueBytes = 128 << 10
+        configuration.transport.channelQueueBytes = 16 << 10
         endpoint = Endpoint(
             configuration: configuration,
             identity: Identity(from: &identitySecrets),
