@@ -52,7 +52,8 @@ struct ConnectionStoredTests {
         #expect(try acknowledged(&connection) == [0...number - 1])
         // All that was acknowledged is there.
         let channel = connection.lanes.receiver.channels[0]
-        #expect(channel.slots.keys.sorted() == Array(1...number))
+        #expect(channel.slots.count == number)
+        #expect((1...number).allSatisfy { channel.slots[$0] != nil })
     }
 
     @Test("a packet that breaks the protocol is not acknowledged, whatever else it holds")

@@ -26,21 +26,29 @@ package struct Payloads: RandomAccessCollection, Sendable {
         return bytes.raw.extracting(Int(range.lowerBound)..<Int(range.upperBound)).copied
     }
 
+    /// Counts first, because filling an array of known size costs half as much as appending to one.
     private mutating func indexRow() throws(WireError) {
-        var found: [Range<Int32>] = []
-        var reader: ByteReader = ByteReader(bytes.raw)
-        repeat {
-            guard found.count < MessageBody.rowLimit else { throw .trailing(at: reader.offset) }
-            let count: Int = try reader.readCount(limit: reader.remaining)
-            if found.isEmpty {
-                found.reserveCapacity(
-                    Swift.min(reader.remaining / (count + 1) + 1, MessageBody.rowLimit)
-                )
-            }
-            let first: Int32 = Int32(reader.offset)
-            _ = try reader.readSpan(count)
-            found.append(first..<Int32(reader.offset))
-        } while reader.remaining > 0
-        (ranges, endIndex) = (found, found.count)
+        let count: Int = try Self.scan(row: bytes.raw) { _, _ in }
+        var found: [Range<Int32>] = Array(repeating: 0..<0, count: count)
+        var slots: MutableSpan<Range<Int32>> = found.mutableSpan
+        _ = try Self.scan(row: bytes.raw) { slots[$0] = $1 }
+        (ranges, endIndex) = (found, count)
+    }
+
+    /// Calls `body` with the index and place of each message, and returns their number.
+    @inline(__always)
+    private static func scan(
+        row: RawSpan,
+        _ body: (Int, Range<Int32>) -> Void
+    ) throws(WireError) -> Int {
+        var reader: ByteReader = ByteReader(row)
+        for index in 0..<MessageBody.rowLimit {
+            let size: Int = try reader.readCount(limit: reader.remaining)
+            let start: Int32 = Int32(reader.offset)
+            _ = try reader.readSpan(size)
+            body(index, start..<Int32(reader.offset))
+            if reader.remaining == 0 { return index + 1 }
+        }
+        throw .trailing(at: reader.offset)
     }
 }

@@ -20,6 +20,7 @@ extension RawSpan {
     package var first: UInt8? { integer(at: 0) }
 
     /// A copy of the bytes.
+    @inlinable
     package var copied: [UInt8] {
         unsafe withUnsafeBytes { unsafe Array($0) }
     }

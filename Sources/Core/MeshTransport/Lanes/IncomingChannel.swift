@@ -50,7 +50,7 @@ final class IncomingChannel: NumberedChannel {
     var isOpen: Bool
     /// The sequence to deliver next.
     var next: UInt64
-    var slots: [UInt64: IncomingSlot] = [:]
+    var slots: SlotTable = SlotTable()
     /// Whole unordered messages that wait for the channel's name.
     var early: [UInt64] = []
     /// No sequence at or above this one comes.

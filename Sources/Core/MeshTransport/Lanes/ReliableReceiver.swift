@@ -243,10 +243,8 @@ final class ReliableReceiver {
     ) throws(ProtocolViolation) {
         let sequence: UInt64 = header.sequence
         let before: Int = channel.slots.count
-        let news: IncomingSlot.News =
-            channel
-            .slots[sequence, default: IncomingSlot(message: Reassembly(total: total))]
-            .take(bytes, at: header.fragment?.offset ?? 0, of: total)
+        let offset: Int = header.fragment?.offset ?? 0
+        let news: IncomingSlot.News = channel.slots.add(bytes, at: offset, of: total, to: sequence)
         slotCount += channel.slots.count - before
         guard slotCount <= SendCredit.messageLimit else { throw .fragments(header.channel) }
         switch news {
