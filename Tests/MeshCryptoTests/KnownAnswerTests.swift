@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 7.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 8.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "9f647aab2868f701e6763a9cd9f1139b")
-        #expect(fingerprint(run.second) == "1cacc984a567a5150866af28f8f07f8a")
-        #expect(fingerprint(run.third) == "839d8987626d1422bf273c9c60fcd771")
+        #expect(fingerprint(run.first) == "2ef5906bc037d1276426817adc80e5fe")
+        #expect(fingerprint(run.second) == "50ba59a5d37a860d58fa453245628aee")
+        #expect(fingerprint(run.third) == "0625bb5e929fad420ca25795da9a45f5")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "f9fdd270132dacb9c4208e7a8881cd00")
+        #expect(fingerprint(data) == "0e32bce370eeb979150fe58ddf6a695e")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "d3faacca6216f4921b73db4058dc6365")
+        #expect(fingerprint(hello) == "48113a232fdc1540333cc06766e4478f")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "f8d0e7f29b6369faa87951f45e7361d3")
+        #expect(fingerprint(retry) == "dc3d17b296d645302f28a36dd5d71e09")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "43b5100d2bd1bff173c3dabe80420be1")
-        #expect(fingerprint(run.second) == "cb177704a5bd40098724969cc7540fff")
-        #expect(fingerprint(run.third) == "2111165a56c4336216107caca8eb5151")
+        #expect(fingerprint(run.first) == "fe364611c6b5e61afb44cc3f86ce6f27")
+        #expect(fingerprint(run.second) == "25fb05f382ec2270d8a35c303e93ada5")
+        #expect(fingerprint(run.third) == "4396017c5951df3ab553bacaa78d85e0")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "480eac94a4af7de62b5774f63d698cc1")
+        #expect(fingerprint(data) == "fc09482b9b4844588c3b3640fe7748e4")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "0e554c9f2ad65f673844c253134dfa1b")
+        #expect(fingerprint(member) == "5ade6c95074da7b4e2037878207a992b")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "3a53fc87b635fd0e2e86eceede800c4a")
+        #expect(fingerprint(joining) == "d3e3ee561adefde597923dc62767dca1")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

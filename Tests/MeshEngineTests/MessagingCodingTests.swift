@@ -100,10 +100,13 @@ struct MessagingCodingTests {
         }
     }
 
-    @Test("an envelope with an unknown flag is rejected")
-    func unknownFlag() {
+    @Test(
+        "an envelope that needs a reader asks for exactly one kind of receipt",
+        arguments: [16, 22] as [UInt8]
+    )
+    func invalidFlags(flags: UInt8) {
         #expect(throws: WireError.reserved(at: 2)) {
-            try Self.decode("stream.batch", [0, 1, 16])
+            try Self.decode("stream.batch", [0, 1, flags])
         }
     }
 

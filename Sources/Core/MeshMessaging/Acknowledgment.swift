@@ -14,7 +14,8 @@ package struct Acknowledgment: Hashable, Sendable {
     package var stream: ChannelNumber
     package var kind: Kind
     package var sequence: UInt64
-    /// With `admitted`, the cost that may be in flight after `sequence`.
+    /// With `admitted`, the cost that may be in flight after `sequence`; with `unread`, the
+    /// number of the batch's messages that were read.
     package var credit: Int
 
     package init(stream: ChannelNumber, kind: Kind, sequence: UInt64, credit: Int = 0) {

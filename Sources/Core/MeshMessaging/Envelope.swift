@@ -17,6 +17,10 @@ package struct Envelope: Hashable, Sendable {
         package static let awaited: Flags = Flags(rawValue: 2)
         /// The sender wants a receipt when the application has read the batch.
         package static let receipt: Flags = Flags(rawValue: 4)
+        /// The batch is only for a channel that has a reader; it comes with `awaited` or `receipt`.
+        ///
+        /// With `awaited`, the receipt is sent as soon as the batch is queued for a reader.
+        package static let needsReader: Flags = Flags(rawValue: 16)
     }
 
     package static let maximumBytes: Int = 17
@@ -41,7 +45,9 @@ package struct Envelope: Hashable, Sendable {
     {
         let last: Int = bytes.byteCount - 1
         guard let bits: UInt8 = bytes.integer(at: last) else { throw .truncated(at: 0) }
-        guard bits & StateMarker.code == 0 else { throw .reserved(at: last) }
+        let flags: Flags = Flags(rawValue: bits & ~topicFlag & (1 << sizeShift - 1))
+        guard !flags.contains(.needsReader) || flags.contains(.awaited) != flags.contains(.receipt)
+        else { throw .reserved(at: last) }
         let start: Int = last - 1 - Int(bits >> sizeShift)
         let end: Int = bits & topicFlag == 0 ? start : start - 8
         guard end >= 0 else { throw .truncated(at: 0) }
@@ -52,7 +58,6 @@ package struct Envelope: Hashable, Sendable {
         // Acknowledgments repeat the number as a varint.
         guard sequence < 1 << 62 else { throw .overLimit(sequence, at: start) }
         let topic: UInt64 = end < start ? bytes.integer(at: end) ?? 0 : 0
-        let flags: Flags = Flags(rawValue: bits & (topicFlag - 1))
         return (Envelope(flags: flags, sequence: sequence, topic: topic), end)
     }
 

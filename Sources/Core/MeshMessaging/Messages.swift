@@ -21,7 +21,7 @@ package struct OutboundMessage: Sendable {
     package var recipients: Recipients
     package var priority: Priority
     package var topic: UInt64 = 0
-    /// `awaited` and `receipt`, as the caller needs them.
+    /// `awaited`, `receipt` and `needsReader`, as the caller needs them.
     package var flags: Envelope.Flags
     /// The time after which the send fails for the recipients that have not confirmed it.
     package var expires: Duration?

@@ -57,6 +57,11 @@ package final class Messaging {
         )
     }
 
+    /// Returns the outcomes so far of a send that is not finished.
+    package func report(of request: RequestID) -> SendReport? {
+        outbox.deliveries(of: request).first?.send.report
+    }
+
     /// Returns the next move to decide; `preferringLocal` puts the local participant's first.
     package func pendingMove(in session: SessionID, preferringLocal: Bool = false) -> Proposal? {
         let arbitration: Arbitration? = participation(session)?.arbitration
@@ -182,11 +187,11 @@ package final class Messaging {
         let own: Participation? = participation(report.session)
         for release in report.releases {
             // What an earlier participant of this node read need not be in the current one's state.
-            guard let header = inbox.release(release), release.isRead,
+            guard let header = inbox.release(release), release.isRead, !release.isArrival,
                 header.target == own?.port.local
             else { continue }
             own?.transfer.noteConsumed(
-                release.firstSequence...release.envelope.sequence,
+                release.firstSequence...release.sequence,
                 of: header.flow
             )
         }

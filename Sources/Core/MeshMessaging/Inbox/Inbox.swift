@@ -76,9 +76,14 @@ final class Inbox {
         guard let index = index(of: release.stream) else { return nil }
         let stream: IncomingStream = streams[index]
         stream.release(release.cost)
-        let wantsReceipt: Bool = release.envelope.flags.contains(.receipt)
-        if wantsReceipt { stream.send(release.isRead ? .read : .unread, release.envelope.sequence) }
-        schedule(stream, isUrgent: wantsReceipt || stream.owesCredit)
+        if release.sendsReceipt {
+            stream.send(
+                release.isRead ? .read : .unread,
+                release.sequence,
+                credit: release.readCount
+            )
+        }
+        schedule(stream, isUrgent: release.sendsReceipt || stream.owesCredit)
         if stream.isFinished { streams.remove(at: index) }
         return stream.header
     }

@@ -88,6 +88,13 @@ package final class ReadQueue {
     /// Adds a batch; readers get `annotation` back with its messages.
     package func append(_ batch: MessageBatch, annotation: (any AnyObject & Sendable)? = nil) {
         let topic: Topic = topic(batch.envelope.topic)
+        if batch.envelope.flags.contains(.needsReader) {
+            let hasReader: Bool = !topic.readers.isEmpty
+            if isReliable, !hasReader || batch.envelope.flags.contains(.awaited) {
+                report.append(Release(arrivalOf: batch, hasReader: hasReader))
+            }
+            guard hasReader else { return }
+        }
         needsTimer = true
         if isReliable, topic.isAbandoned {
             report.append(Release(batch, isRead: false))
@@ -156,6 +163,12 @@ package final class ReadQueue {
         needsTimer = true
     }
 
+    /// Removes a reader that no other replaces; the last one takes the batches that need a reader along.
+    package func withdraw(_ reader: Reader) {
+        reader.topic.withdraw(reader, into: &report)
+        needsTimer = true
+    }
+
     /// Returns the reader's next messages, at most `limit`.
     package func take(for reader: Reader, limit: Int = .max) -> Slice? {
         reader.topic.take(for: reader, limit: limit)
@@ -164,6 +177,12 @@ package final class ReadQueue {
     /// Records that the reader has finished with everything it took.
     package func consume(_ reader: Reader) {
         reader.consumed = reader.position
+        reader.topic.trim(into: &report)
+    }
+
+    /// Records that the reader has finished with the oldest `count` messages that it still holds.
+    package func consume(_ reader: Reader, count: Int) {
+        reader.topic.consume(reader, count: count)
         reader.topic.trim(into: &report)
     }
 

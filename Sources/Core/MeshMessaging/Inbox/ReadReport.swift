@@ -22,35 +22,50 @@ package struct ReadReport: Sendable {
     mutating func append(_ release: Release) {
         let last: Int = releases.count - 1
         cost += release.cost
-        if !hasReceipt, last >= 0, releases[last].stream == release.stream,
-            releases[last].envelope.sequence + 1 == release.firstSequence,
+        if !hasReceipt, !release.isArrival, last >= 0, releases[last].stream == release.stream,
+            releases[last].sequence + 1 == release.firstSequence,
             releases[last].isRead == release.isRead
         {
             releases[last].extend(by: release)
         } else {
             releases.append(release)
         }
-        hasReceipt = hasReceipt || release.envelope.flags.contains(.receipt)
+        hasReceipt = hasReceipt || release.sendsReceipt
     }
 }
 
-/// The credit of consecutive batches, with the envelope of the last one.
+/// The credit of consecutive batches, with the receipt for the last one.
 struct Release: Sendable {
     let stream: UInt64
-    private(set) var envelope: Envelope
     let isRead: Bool
     let firstSequence: UInt64
+    private(set) var sequence: UInt64
     private(set) var cost: Int
+    private(set) var sendsReceipt: Bool
+    /// The messages that were read of a last batch that was not read to its end.
+    private(set) var readCount: Int
 
-    init(_ batch: MessageBatch, isRead: Bool) {
-        stream = batch.stream
-        envelope = batch.envelope
-        firstSequence = batch.envelope.sequence
-        cost = batch.cost
-        self.isRead = isRead
+    init(_ batch: MessageBatch, isRead: Bool, readCount: Int = 0) {
+        (stream, firstSequence, sequence) = (
+            batch.stream, batch.envelope.sequence, batch.envelope.sequence
+        )
+        (cost, sendsReceipt) = (batch.cost, batch.envelope.flags.contains(.receipt))
+        (self.isRead, self.readCount) = (isRead, readCount)
     }
 
-    mutating func extend(by next: Release) { (envelope, cost) = (next.envelope, cost + next.cost) }
+    /// Tells the sender whether a batch has found a reader; if it has, its credit returns later.
+    init(arrivalOf batch: MessageBatch, hasReader: Bool) {
+        self.init(batch, isRead: hasReader)
+        (cost, sendsReceipt) = (hasReader ? 0 : cost, true)
+    }
+
+    /// Whether it only reports that a batch is queued for a reader.
+    var isArrival: Bool { cost == 0 }
+
+    mutating func extend(by next: Release) {
+        (sequence, cost) = (next.sequence, cost + next.cost)
+        (sendsReceipt, readCount) = (next.sendsReceipt, next.readCount)
+    }
 }
 
 /// Counts of admitted messages that the application gave up.

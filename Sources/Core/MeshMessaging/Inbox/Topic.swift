@@ -54,6 +54,15 @@ final class Topic {
 
     func remove(_ reader: ReadQueue.Reader) { readers.removeAll { $0 === reader } }
 
+    /// Removes a reader; if it is the last, what it took but did not finish counts as unread.
+    func withdraw(_ reader: ReadQueue.Reader, into report: inout ReadReport) {
+        if readers.count == 1 { untaken = reader.consumed }
+        remove(reader)
+        trim(into: &report)
+        guard readers.isEmpty else { return }
+        remove(isRead: false, into: &report) { $0.envelope.flags.contains(.needsReader) }
+    }
+
     func hasMessages(for reader: ReadQueue.Reader) -> Bool {
         !entries.isEmpty && entries[entries.count &- 1].end > reader.position
     }
@@ -82,6 +91,18 @@ final class Topic {
         (reader.consumed, reader.position) = (position, position + 1)
         if untaken == position { untaken = position + 1 }
         return position - batch.lowerBound
+    }
+
+    /// Advances a reader's `consumed` by some messages; removed batches leave gaps between positions.
+    func consume(_ reader: ReadQueue.Reader, count: Int) {
+        var (index, rest): (Int, Int) = (
+            entries.partition { entries[$0].end > reader.consumed }, count
+        )
+        while rest > 0, index < entries.count, entries[index].start < reader.position {
+            let start: Int = max(entries[index].start, reader.consumed)
+            let step: Int = min(rest, min(entries[index].end, reader.position) - start)
+            (reader.consumed, rest, index) = (start + step, rest - step, index + 1)
+        }
     }
 
     /// Removes the batches that all readers have finished.
@@ -133,7 +154,11 @@ final class Topic {
         for reader in readers.elements { reader.batch = 0..<0 }
         for entry in entries.removeAll(where: { predicate($0.batch) }) {
             cost -= entry.batch.cost
-            if entry.holdsCredit { report.append(Release(entry.batch, isRead: isRead)) }
+            if entry.holdsCredit {
+                let isCounted: Bool = entry.batch.envelope.flags.contains(.needsReader)
+                let count: Int = isCounted ? max(min(consumed, entry.end) - entry.start, 0) : 0
+                report.append(Release(entry.batch, isRead: isRead, readCount: count))
+            }
             if !isRead {
                 report.drops.unclaimed += UInt64(max(0, entry.end - max(entry.start, untaken)))
             }

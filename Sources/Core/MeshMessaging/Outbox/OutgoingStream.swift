@@ -149,7 +149,10 @@ final class OutgoingStream {
         switch acknowledgment.kind {
         case .admitted: credit = acknowledgment.credit
         case .read: receipts.removeValue(forKey: acknowledgment.sequence)?.confirmPart()
-        case .unread: receipts.removeValue(forKey: acknowledgment.sequence)?.finish(.unread)
+        case .unread:
+            receipts.removeValue(forKey: acknowledgment.sequence)?.finishUnread(
+                after: acknowledgment.credit
+            )
         case .recipientLeft: reset(.left, endpoint: &endpoint)
         case .senderUnknown: reset(.notActive, endpoint: &endpoint)
         case .inboxFull: reset(.backlogFull, endpoint: &endpoint)

@@ -43,6 +43,8 @@ final class Send {
         let recipient: ParticipantID
         /// The numbers of parts that the transport has taken, and that the recipient has confirmed.
         var (transmitted, confirmed): (Int, Int) = (0, 0)
+        /// The messages that the recipient has read of the first part that it did not confirm.
+        var partlyRead: Int = 0
         var (isAccepted, isSkipped, isFinished): (Bool, Bool, Bool) = (false, false, false)
 
         init(recipient: ParticipantID) { self.recipient = recipient }
@@ -92,7 +94,8 @@ final class Send {
         statePosition =
             message.channel.lane == .reliable && message.channel.isForApplication
             ? context.lastChange : .zero
-        (wantsReceipt, messageCount) = (message.flags.contains(.receipt), message.payloads.count)
+        wantsReceipt = message.flags.contains(.receipt) || message.flags.contains(.needsReader)
+        messageCount = message.payloads.count
         (options.lane, options.key, options.reportsOutcome) = (
             message.channel.lane, message.key, false
         )
@@ -160,7 +163,9 @@ final class Send {
     }
 
     private func fail(_ index: Int, _ reason: SendFailure) {
-        let confirmed: Int = (0..<progress[index].confirmed).reduce(0) { $0 + parts[$1].body.count }
+        let confirmed: Int = (0..<progress[index].confirmed).reduce(progress[index].partlyRead) {
+            $0 + parts[$1].body.count
+        }
         let failure = SendReport.Failure(
             participant: progress[index].recipient,
             reason: reason,
@@ -216,6 +221,14 @@ struct Delivery {
         send.progress[index].confirmed += 1
         assert(send.progress[index].confirmed <= transmitted)
         if send.progress[index].confirmed == send.parts.count { finish(nil) }
+    }
+
+    /// Fails because the recipient gave up the next part after reading `count` of its messages.
+    func finishUnread(after count: Int) {
+        guard !isFinished else { return }
+        let part: Int = send.progress[index].confirmed
+        send.progress[index].partlyRead = min(count, send.parts[part].body.count - 1)
+        finish(.unread)
     }
 
     func finish(_ failure: SendFailure?) { send.finish(index, failure) }
