@@ -27,8 +27,24 @@ package struct ConditionsParser {
     private var bucketBytes: Int?
     private var outage: (length: Duration?, interval: Duration?) = (nil, nil)
 
+    /// Reads conditions where no trace file can be loaded.
     package init(_ text: some StringProtocol) throws(FaultSyntaxError) {
-        words = try Self.split(String(text))[...]
+        try self.init(text) { _ throws(FaultSyntaxError) in
+            throw FaultSyntaxError(
+                key: "trace",
+                reason: "only experiment files, `huddle fault set` and --fault can load one"
+            )
+        }
+    }
+
+    /// Reads conditions; `load` returns the trace of a file name.
+    package init(
+        _ text: some StringProtocol,
+        load: (String) throws(FaultSyntaxError) -> LinkTrace
+    ) throws(FaultSyntaxError) {
+        let (file, rest): (String?, String) = Self.removingTrace(from: String(text))
+        words = try Self.split(rest)[...]
+        if let file { (conditions.trace, keys) = (try load(file), ["trace"]) }
         // A whole tc command line may be pasted.
         if let index = words.firstIndex(where: { $0.lowercased() == "netem" }) {
             words = words[(index + 1)...]
@@ -37,7 +53,32 @@ package struct ConditionsParser {
         try applyBurst()
         try applyBucket()
         try applyOutage()
+        if conditions.trace != nil, conditions.rateBitsPerSecond != nil {
+            throw FaultSyntaxError(
+                key: "trace",
+                reason: "takes the place of `rate`; give only one of them"
+            )
+        }
         review()
+    }
+
+    /// Takes `trace FILE` out of a text; the name may be in quotation marks, and contain separators.
+    package static func removingTrace(from text: String) -> (file: String?, rest: String) {
+        guard text.lowercased().contains("trace"),
+            let match = text.firstMatch(
+                of:
+                    /(?i)(?:^|[\s,;])trace(?:\s*[:=]\s*|\s+)(?:"([^"]*)"|'([^']*)'|(\S+?)[,;]?(?=\s|$))/
+            )
+        else { return (nil, text) }
+        return (
+            String(match.1 ?? match.2 ?? match.3 ?? ""),
+            text[..<match.range.lowerBound] + " " + text[match.range.upperBound...]
+        )
+    }
+
+    /// Returns the words that select a trace file.
+    package static func setting(forTrace file: String) -> String {
+        file.contains("\"") ? "trace '\(file)'" : "trace \"\(file)\""
     }
 
     /// Splits the text into words, and joins each number to a unit that follows it.
@@ -97,6 +138,8 @@ package struct ConditionsParser {
             conditions.policer = try Policer(bitsPerSecond: FaultUnits.rate(value(of: key), key))
         case "burst": bucketBytes = try FaultUnits.size(value(of: key), key)
         case "rate": conditions.rateBitsPerSecond = try FaultUnits.rate(value(of: key), key)
+        case "trace":
+            throw FaultSyntaxError(key: key, reason: "needs a file, such as trace link.trace")
         case "queue": conditions.queue = try FaultUnits.queue(value(of: key), key)
         case "limit":
             conditions.queue = try .packets(Int(FaultUnits.count(value(of: key), key, in: 1...1e5)))
@@ -197,6 +240,7 @@ package struct ConditionsParser {
             "queue": "rate", "limit": "rate",
         ]
         for (key, needed) in prerequisites where keys.contains(key) && !keys.contains(needed) {
+            if needed == "rate", keys.contains("trace") { continue }
             warnings.append("\(key) has no effect without \(needed)")
         }
         if conditions.isDown, keys.count > 1 {

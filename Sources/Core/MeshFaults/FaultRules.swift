@@ -63,7 +63,7 @@ package struct FaultRules: Sendable {
     /// A rule in force, with the state of each link that it has impaired.
     package struct Entry: Sendable {
         package let id: Int
-        package let rule: FaultRule
+        package fileprivate(set) var rule: FaultRule
         fileprivate var links: [Link: LinkFaults] = [:]
 
         /// What the rule has done on all its links.
@@ -84,6 +84,8 @@ package struct FaultRules: Sendable {
 
     /// The rules, oldest first.
     package private(set) var entries: [Entry] = []
+    /// Why the last datagram that had no delivery was dropped.
+    package private(set) var lastDrop: DropCause = .blocked
     private let seed: UInt64
     private var lastID: Int = 0
 
@@ -98,6 +100,16 @@ package struct FaultRules: Sendable {
         guard !hasNoEffect else { return }
         lastID += 1
         entries.append(Entry(id: lastID, rule: rule))
+    }
+
+    /// Changes the conditions of a rule, which keeps its queues and its counts.
+    package mutating func setConditions(_ conditions: LinkConditions, ofRule id: Int) {
+        guard let index = entries.firstIndex(where: { $0.id == id }) else { return }
+        entries[index].rule.conditions = conditions
+        // order: each link changes alike
+        for link in entries[index].links.keys {
+            entries[index].links[link]?.conditions = conditions
+        }
     }
 
     package mutating func remove(where isSelected: (Entry) -> Bool) {
@@ -141,6 +153,13 @@ package struct FaultRules: Sendable {
                 to: link.node?.description ?? ""
             )
         }
-        return entries[index].links[link]?.submit(byteCount: byteCount, now: now)
+        let deliveries: [Delivery]? = entries[index].links[link]?.submit(
+            byteCount: byteCount,
+            now: now
+        )
+        if deliveries?.isEmpty == true {
+            lastDrop = entries[index].links[link]?.lastDrop ?? lastDrop
+        }
+        return deliveries
     }
 }

@@ -5,6 +5,8 @@ public struct FaultSyntaxError: Error, Hashable, Sendable, CustomStringConvertib
     /// What is wrong, and what to try.
     public var reason: String
 
+    package init(key: String, reason: String) { (self.key, self.reason) = (key, reason) }
+
     /// One sentence for the user.
     public var description: String { key.isEmpty ? reason : "\(key): \(reason)" }
 }
@@ -25,7 +27,7 @@ extension LinkConditions {
         ("loss", "5%"), ("loss_burst", "3"),
         ("ge", "1%/25%/100%/0%"), ("preset", "wifi-busy"), ("duplicate", "5%"), ("copies", "1"),
         ("corrupt", "2%"), ("bits", "1"), ("police", "10Mbit/s"), ("burst", "60kB"),
-        ("rate", "10Mbit/s"), ("queue", "25pkt"),
+        ("rate", "10Mbit/s"), ("trace", "link.trace"), ("queue", "25pkt"),
         ("limit", "25"), ("delay", "20ms"), ("rtt", "40ms"), ("jitter", "5ms"), ("dist", "normal"),
         ("keep_order", ""), ("reorder", "10%"), ("by", "5ms"),
     ]
@@ -56,6 +58,7 @@ extension LinkConditions: CustomStringConvertible {
             words.append("police \(policer.bitsPerSecond)bit/s burst \(policer.burstBytes)B")
         }
         if let rateBitsPerSecond { words.append("rate \(rateBitsPerSecond)bit/s") }
+        if let trace { words.append(ConditionsParser.setting(forTrace: trace.name)) }
         switch queue {
         case .automatic: break
         case .bytes(let bytes): words.append("queue \(bytes)B")

@@ -24,6 +24,8 @@ public struct LinkConditions: Hashable, Sendable {
     package var policer: Policer?
     /// The capacity in bits per second; key `rate`.
     public var rateBitsPerSecond: Int64?
+    /// A recorded capacity, in place of ``rateBitsPerSecond``; key `trace`.
+    package var trace: LinkTrace?
     /// How much may wait for the capacity; key `queue`.
     public var queue = QueueLimit.automatic
     /// The added one-way time; key `delay`.

@@ -21,6 +21,9 @@ package struct Delivery: Hashable, Sendable {
     }
 }
 
+/// The stage that dropped a datagram, named as in ``LinkCounters``.
+package enum DropCause: String, Sendable { case blocked, lost, overflowed }
+
 /// What a link did so far, by stage; counts of datagrams.
 package struct LinkCounters: Hashable, Sendable {
     package var submitted: UInt64 = 0
@@ -33,6 +36,8 @@ package struct LinkCounters: Hashable, Sendable {
     package var delivered: UInt64 = 0
     /// The sum of the delays of what was delivered.
     package var delay: Duration = .zero
+
+    package init() {}
 
     package mutating func add(_ other: LinkCounters) {
         for count in [
@@ -53,10 +58,16 @@ package struct LinkCounters: Hashable, Sendable {
 package struct LinkFaults: Sendable {
     /// What the link does; may change at any time.
     package var conditions: LinkConditions {
-        didSet { if conditions.loss != oldValue.loss { isInBadState = nil } }
+        didSet {
+            if conditions.loss != oldValue.loss { isInBadState = nil }
+            if conditions.trace != oldValue.trace { traceQueue.restart() }
+        }
     }
     /// What the link did so far.
     package private(set) var counters = LinkCounters()
+
+    /// Why the last datagram without a delivery was dropped.
+    private(set) var lastDrop: DropCause = .blocked
 
     private let streams: Streams
     private var ordinal: UInt64 = 0
@@ -64,6 +75,7 @@ package struct LinkFaults: Sendable {
     private var isInBadState: Bool?
     private var bucket: PolicerBucket = PolicerBucket()
     private var queue = RateQueue()
+    private var traceQueue: TraceQueue = TraceQueue()
     private var lastDeparture = Instant(nanoseconds: .min)
 
     /// The link from `from` to `to`; `incarnation` counts the restarts of the receiver.
@@ -97,10 +109,12 @@ package struct LinkFaults: Sendable {
         let isOut: Bool = conditions.outage?.covers(now, streams.outage) ?? false
         if conditions.isDown || isOut || conditions.mtuBytes.map({ byteCount > $0 }) ?? false {
             counters.cut &+= 1
+            lastDrop = .blocked
             return
         }
         if isLost(ordinal) {
             counters.lost &+= 1
+            lastDrop = .lost
             return
         }
         var copies = 1
@@ -152,8 +166,9 @@ package struct LinkFaults: Sendable {
         }
         let conforms: Bool =
             conditions.policer.map { bucket.admits(byteCount, under: $0, now: now) } ?? true
-        guard conforms, let sent = queue.pass(byteCount, now: now, conditions) else {
+        guard conforms, let sent = leaveBottleneck(byteCount, now: now) else {
             counters.overflowed &+= 1
+            lastDrop = .overflowed
             return nil
         }
         var departure = sent + conditions.oneWayDelay(streams.jitter, ordinal)
@@ -165,6 +180,13 @@ package struct LinkFaults: Sendable {
         }
         delivery.delay = departure - now
         return delivery
+    }
+
+    private mutating func leaveBottleneck(_ byteCount: Int, now: Instant) -> Instant? {
+        guard let trace = conditions.trace else {
+            return queue.pass(byteCount, now: now, conditions)
+        }
+        return traceQueue.pass(byteCount, now: now, trace: trace, limit: conditions.queue)
     }
 
     private func flippedBits(_ streams: Streams, _ ordinal: UInt64, _ byteCount: Int) -> [Int] {
