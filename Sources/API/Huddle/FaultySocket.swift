@@ -9,6 +9,9 @@ import MeshWire
 package final class FaultySocket {
     package var rules: FaultRules
 
+    /// The packets since the node last emptied the list; `nil` unless it captures them.
+    var captured: [CapturedPacket]?
+
     private let port: NodePort
     private var outgoing: HeldDatagrams = HeldDatagrams()
     private var incoming: HeldDatagrams = HeldDatagrams()
@@ -54,6 +57,7 @@ package final class FaultySocket {
             cutsOnly: isDiscovery,
             now: now
         )
+        capture(bytes, peer: path.remote, isOutgoing: false, deliveries: deliveries, now: now)
         guard let deliveries, deliveries != [Delivery(delay: .zero)] else { return true }
         mayHold = true
         incoming.hold(
@@ -82,6 +86,7 @@ package final class FaultySocket {
                 now: now
             )
             let bytes: [UInt8] = batch.bytes(of: entry)
+            capture(bytes.raw, peer: address, isOutgoing: true, deliveries: deliveries, now: now)
             if let deliveries, deliveries != [Delivery(delay: .zero)] {
                 mayHold = true
                 outgoing.hold(
@@ -98,6 +103,25 @@ package final class FaultySocket {
             }
         }
         port.send(passed)
+    }
+
+    private func capture(
+        _ bytes: RawSpan,
+        peer: SocketAddress,
+        isOutgoing: Bool,
+        deliveries: [Delivery]?,
+        now: Instant
+    ) {
+        guard captured != nil else { return }
+        let packet: CapturedPacket = CapturedPacket(
+            bytes.copied,
+            peer: peer,
+            isOutgoing: isOutgoing,
+            deliveries: deliveries,
+            drop: rules.lastDrop,
+            now: now
+        )
+        captured?.append(packet)
     }
 
     /// Sends the delayed datagrams that are due, and returns the received ones that are.

@@ -32,6 +32,7 @@ extension Node {
             $0.loop.arm($0.timers[4], at: $0.requests.nextDeadline)
             $0.loop.spoke()
         }
+        if configuration.capture != nil { socket.captured = [] }
         timers = [deadline, due, rescan, readers, timeouts]
         turnHandler = loop.addTurnHandler(loop.handler(for: self) { $0.endTurn() })
         loop.setExpressHandler(loop.handler(for: self) { $0.sendFromCaller() })
@@ -90,8 +91,15 @@ extension Node {
         isDirty = true
         if socket.isImpaired {
             let node: NodeID? = engine.sender(of: bytes) ?? owner(of: path.remote)
-            guard socket.admit(bytes, on: path, node: node, isDiscovery: isDiscovery, now: now)
-            else { return }
+            let passes: Bool = socket.admit(
+                bytes,
+                on: path,
+                node: node,
+                isDiscovery: isDiscovery,
+                now: now
+            )
+            reportCaptured()
+            guard passes else { return }
         }
         engine.receive(bytes, from: path.remote, to: path.local, now: now)
     }
@@ -156,11 +164,22 @@ extension Node {
     private func send(_ batch: inout DatagramBatch, now: Instant) {
         if socket.isImpaired {
             socket.send(batch, now: now, owner: owner)
+            reportCaptured()
         } else {
             socket.send(batch)
         }
         if batch.hasDiscovery { discovery?.send(batch, now: now) }
         batch.removeAll()
+    }
+
+    /// Decrypts the captured packets while their keys still exist, and passes them on.
+    private func reportCaptured() {
+        guard let packets = socket.captured else { return }
+        socket.captured = []
+        for var packet in packets {
+            packet.decrypt(with: engine)
+            configuration.capture?(packet)
+        }
     }
 
     private func deliverEvents() {

@@ -55,6 +55,12 @@ public struct NodeConfiguration: Sendable {
     public var logHandler: (@Sendable (LogEvent) -> Void)?
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
+    /// Whether a channel that never had a reader stops holding its senders back after 10 s.
+    ///
+    /// It is for nodes that join sessions for clients, each of which reads only some channels.
+    package var releasesUnreadChannels: Bool = false
+    /// Receives each packet with its plaintext while the node has a fault rule; only the lab sets it.
+    package var capture: (@Sendable (CapturedPacket) -> Void)?
     /// Makes the store of a durable node.
     package var makeDatabase: (@Sendable () -> any StateDatabase)?
     /// Whether peers are told this host's addresses, so that they can try other paths.

@@ -27,6 +27,13 @@ struct PacketCipher: ~Copyable {
         }
     }
 
+    /// Returns a copy of an authentic datagram's plaintext.
+    func plaintext(of datagram: RawSpan) -> [UInt8]? {
+        guard let header = DataHeader(datagram) else { return nil }
+        var scratch: [UInt8] = []
+        return open(datagram, counter: header.counter, into: &scratch).map { Array(scratch[..<$0]) }
+    }
+
     /// Opens a datagram into the front of `scratch`, and returns the plaintext's size if it is authentic.
     @inline(__always)
     func open(_ datagram: RawSpan, counter: UInt64, into scratch: inout [UInt8]) -> Int? {

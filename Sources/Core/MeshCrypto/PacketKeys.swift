@@ -44,6 +44,9 @@ package struct SealingKey: ~Copyable, Sendable {
         return header.counter
     }
 
+    /// Returns the plaintext of a datagram that this key has sealed.
+    package func inspect(_ datagram: RawSpan) -> [UInt8]? { cipher.plaintext(of: datagram) }
+
     /// Seals nothing more: after a jump of the clock, an eviction.
     package mutating func close() { isClosed = true }
 }
@@ -114,6 +117,9 @@ package struct OpeningKey: ~Copyable, Sendable {
         window.note(header.counter)
         return .packet(byteCount: count)
     }
+
+    /// Returns the plaintext of an authentic datagram, without counting it as received.
+    package func inspect(_ datagram: RawSpan) -> [UInt8]? { cipher.plaintext(of: datagram) }
 
     /// Opens nothing more.
     package mutating func close() { isClosed = true }

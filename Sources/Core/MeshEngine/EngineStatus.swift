@@ -113,6 +113,11 @@ extension Engine {
     /// Returns the connected node that a received datagram claims to come from.
     package func sender(of datagram: RawSpan) -> NodeID? { endpoint.sender(of: datagram) }
 
+    /// Returns the frames of a data packet for a capture, and changes nothing.
+    package func inspect(_ datagram: RawSpan, isOutgoing: Bool) -> [UInt8]? {
+        endpoint.inspect(datagram, isOutgoing: isOutgoing)
+    }
+
     /// Returns the connected node that is, or may be, at `address`.
     package func node(at address: SocketAddress) -> NodeID? { endpoint.node(at: address) }
 }

@@ -146,6 +146,19 @@ package struct Endpoint: ~Copyable {
         return keys.peer
     }
 
+    /// Returns the frames of a data packet for a capture, and changes nothing.
+    package func inspect(_ datagram: RawSpan, isOutgoing: Bool) -> [UInt8]? {
+        guard let index = DataHeader(datagram)?.receiverIndex else { return nil }
+        guard isOutgoing else {
+            guard case .keys(let keys)? = context.indices[index] else { return nil }
+            return keys.box.traffic.opening.inspect(datagram)
+        }
+        let keys: PairKeys? = table.all.flatMap(\.allKeys).first {
+            $0.box.traffic.remoteIndex == index
+        }
+        return keys?.box.traffic.sealing.inspect(datagram)
+    }
+
     /// Runs the timers that are due.
     package mutating func advance(to now: Instant) {
         context.indices.expire(now: now)
