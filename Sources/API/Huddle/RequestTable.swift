@@ -7,6 +7,8 @@ struct RequestTable {
     enum Waiter {
         case task(CheckedContinuation<Event?, Never>)
         case send(SendTracker)
+        /// Receives each event of a send, or `nil` if the node stops first.
+        case handler((MessagingEvent?) -> Void)
     }
 
     private var waiters: [RequestID: Waiter] = [:]
@@ -20,6 +22,7 @@ struct RequestTable {
             switch waiter {
             case .task: counts.0 += 1
             case .send(let tracker): counts.1 += tracker.isAwaited ? 1 : 0
+            case .handler: counts.1 += 1
             }
         }
     }
@@ -37,6 +40,10 @@ struct RequestTable {
         case (.send(let tracker), .messaging(let event)):
             guard tracker.handle(event) else { return }
         case (.send(let tracker), _): _ = tracker.handle(nil)
+        case (.handler(let handler), .messaging(let event)):
+            handler(event)
+            guard case .finished = event else { return }
+        case (.handler(let handler), _): handler(nil)
         }
         waiters.remove(at: index)
         if !deadlines.isEmpty { deadlines[request] = nil }

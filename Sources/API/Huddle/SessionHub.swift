@@ -138,6 +138,9 @@ final class SessionHub {
                 return unread[0].queue.update { $0.drop(batch) }
             }
         }
+        if node.configuration.releasesUnreadChannels, channel.lane == .reliable {
+            queue(channel).update { $0.open() }
+        }
         if routes.count >= FlowControl.channelsPerSession { routes = [:] }
         routes[batch.stream] = (
             queue(channel), Sender(node.participant(batch.sender), flow: batch.header.flow)

@@ -22,7 +22,10 @@ extension ControlServer {
         let parser: ConditionsParser?
         let expiry: Instant?
         do {
-            parser = try text.map(ConditionsParser.init)
+            // A trace file is not read on the node's thread.
+            parser = try await Task.detached {
+                try text.map(ConditionsParser.init(loadingFilesOf:))
+            }.value
             expiry = try duration.map { try loop.now + FaultUnits.time($0, "for") }
         } catch {
             throw ControlFailure("fault", "\(error)", exit: 2)

@@ -70,8 +70,17 @@ extension ControlServer {
         case .listValues(let session, let local):
             let all = try await readValues(session, local).all
             return ValueList(values: all.map { ValueInfo($0.key, $0.value) })
-        case .setValue(let key, let value, let session, let absent, let old, let revision):
-            return try await setValue(key, value, in: session, if: expect(absent, old, revision))
+        case .setValue(
+            let key,
+            let value,
+            let session,
+            let absent,
+            let old,
+            let revision,
+            let encoding
+        ):
+            let bytes: [UInt8] = try bytes(of: value, encoding: encoding)
+            return try await setValue(key, bytes, in: session, if: expect(absent, old, revision))
         case .deleteValue(let key, let session, let absent, let old, let revision):
             return try await deleteValue(key, in: session, if: expect(absent, old, revision))
         case .listConflicts(let session, let local): return try await listConflicts(session, local)

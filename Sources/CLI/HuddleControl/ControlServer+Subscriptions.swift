@@ -47,14 +47,7 @@ extension ControlServer {
             }
             self.connection(id)?.watches[number] = nil
             guard await !node.isStopped else { return }
-            let failure: ControlFailure =
-                await node.room == nil
-                ? departure()
-                : ControlFailure(
-                    "noSession",
-                    "the session has ended",
-                    hint: "run 'huddle sessions' to list the active sessions"
-                )
+            let failure: ControlFailure = await endOfSession()
             publish(
                 .ended,
                 EndEvent(topic: "values", session: session, key: key, error: failure),
@@ -88,6 +81,16 @@ extension ControlServer {
             "noRoom",
             await node.roomExit.flatMap(Self.words) ?? "this node has left the room",
             hint: "run this command again once the node is in a room"
+        )
+    }
+
+    /// The error for a subscription whose session is over.
+    func endOfSession() async -> ControlFailure {
+        guard await node.room != nil else { return await departure() }
+        return ControlFailure(
+            "noSession",
+            "the session has ended",
+            hint: "run 'huddle sessions' to list the active sessions"
         )
     }
 

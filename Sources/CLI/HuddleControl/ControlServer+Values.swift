@@ -10,13 +10,28 @@ extension ControlServer {
         )
     }
 
+    /// Decodes a value as `values.get` encodes it.
+    func bytes(of value: String, encoding: String?) throws -> [UInt8] {
+        guard let encoding else { return Array(value.utf8) }
+        let digits: [Int] = value.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
+        guard encoding == "hex", digits.count == value.utf8.count, digits.count.isMultiple(of: 2)
+        else {
+            throw ControlFailure.request(
+                "'encoding' must be hex, and 'value' two digits for each byte"
+            )
+        }
+        return stride(from: 0, to: digits.count, by: 2).map {
+            UInt8(digits[$0] << 4 | digits[$0 + 1])
+        }
+    }
+
     func setValue(
         _ key: String,
-        _ value: String,
+        _ value: [UInt8],
         in session: String?,
         if expected: Values.Expectation
     ) async throws -> WrittenValue {
-        let revision = try await writeValues(session).set(key, to: Array(value.utf8), if: expected)
+        let revision = try await writeValues(session).set(key, to: value, if: expected)
         return WrittenValue(key: key, revision: revision.description)
     }
 

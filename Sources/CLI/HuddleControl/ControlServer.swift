@@ -8,7 +8,7 @@ import MeshWire
 /// Hostile input costs a typed error or the connection, never more: lines, connections and waiting
 /// requests are bounded, and only processes of the same user are let in.
 package actor ControlServer {
-    let node: Node
+    nonisolated let node: Node
     nonisolated let loop: EventLoop
     private var listener: UnixListener
     private var registration: LoopRegistration?
@@ -168,7 +168,12 @@ package actor ControlServer {
                 guard let self else { return }
                 assumeIsolated { $0.handle(id, readiness) }
             }
-            connections[id] = ControlConnection(id: id, socket: socket, registration: registration)
+            connections[id] = ControlConnection(
+                id: id,
+                socket: socket,
+                registration: registration,
+                loop: loop
+            )
         } catch {
             return  // the socket closes as it goes out of scope
         }
@@ -176,23 +181,24 @@ package actor ControlServer {
 
     private func handle(_ id: Int, _ readiness: MeshNet.Readiness) {
         guard let connection = connections[id] else { return }
-        if readiness.isWritable { connection.socket.flush() }
-        guard readiness.isReadable || readiness.isClosed else { return watchWrites(connection) }
-        let received = connection.socket.receive()
-        for line in received.lines { take(line, connection) }
-        if received.isClosed { close(id) } else { watchWrites(connection) }
+        if readiness.isWritable { connection.flush() }
+        if readiness.isReadable || readiness.isClosed { receive(from: connection) }
+        if connection.isOver { close(id) }
     }
 
-    private func take(_ line: [UInt8], _ connection: ControlConnection) {
-        guard !line.isEmpty else { return }
-        guard line.count < ControlMessage.lineBytesMaximum, let json = try? JSON(parsing: line)
-        else {
-            let failure = ControlFailure(
-                "protocol",
-                "each request must be one JSON object on one line",
-                exit: 2
-            )
-            return send(Line.failure(failure), to: connection)
+    private func receive(from connection: ControlConnection) {
+        connection.receive()
+        while let frame = connection.nextFrame() { take(frame, connection) }
+    }
+
+    private func take(_ frame: ControlConnection.Frame, _ connection: ControlConnection) {
+        let (line, json): ([UInt8], JSON) = (frame.line, frame.json)
+        do {
+            if let request = try MessageRequest(json, payloads: frame.payloads) {
+                return route(request, id: json["id"], of: connection)
+            }
+        } catch {
+            return send(Line.failure(error, id: json["id"]), to: connection)
         }
         guard connection.pending < ControlMessage.pendingMaximum else {
             let failure = ControlFailure("busy", "too many pending requests on this connection")
@@ -204,6 +210,19 @@ package actor ControlServer {
         // Finished tasks are cheap to keep for a while, and few: cut the list when it is long.
         if connection.tasks.count > 4 * ControlMessage.pendingMaximum {
             connection.tasks.removeFirst(ControlMessage.pendingMaximum)
+        }
+    }
+
+    /// Passes a request on without a task, so that a connection's messages keep their order.
+    private func route(_ request: MessageRequest, id: JSON?, of connection: ControlConnection) {
+        let client: ControlPeer = ControlPeer(server: self, connection: connection.id)
+        switch request {
+        case .publish(let request):
+            connection.publisher = connection.publisher ?? Publisher(for: client)
+            connection.publisher?.assumeIsolated { $0.publish(request, id: id) }
+        case .subscription(let request):
+            connection.subscriptions = connection.subscriptions ?? SubscriptionTable(for: client)
+            connection.subscriptions?.assumeIsolated { $0.handle(request, id: id) }
         }
     }
 
@@ -240,30 +259,24 @@ package actor ControlServer {
     /// The connection a request came on, unless it closed meanwhile.
     func connection(_ id: Int) -> ControlConnection? { connections[id] }
 
+    /// Runs `body` on a connection that is still open, and closes it if that broke it.
+    func withConnection(_ id: Int, _ body: (ControlConnection) -> Void) {
+        guard let connection = connections[id] else { return }
+        let wasOver: Bool = connection.isOver
+        body(connection)
+        guard connection.isOver, !wasOver else { return }
+        // A client that has gone may have left acknowledgments in the socket.
+        Task {
+            if let connection = self.connections[id] { self.receive(from: connection) }
+            self.close(id)
+        }
+    }
+
     private func send(_ line: String, to connection: ControlConnection) {
-        guard connection.socket.send(line: line.utf8) else {
-            return close(connection.id)
-        }
-        watchWrites(connection)
+        withConnection(connection.id) { $0.send(line) }
     }
 
-    private func watchWrites(_ connection: ControlConnection) {
-        let wanted = connection.socket.wantsToWrite
-        guard wanted != connection.watchesWrites else { return }
-        connection.watchesWrites = wanted
-        do {
-            try loop.modify(connection.registration, readable: true, writable: wanted)
-        } catch {
-            close(connection.id)
-        }
-    }
-
-    private func close(_ id: Int) {
-        guard let connection = connections.removeValue(forKey: id) else { return }
-        loop.remove(connection.registration)
-        for task in connection.tasks + connection.watches.values { task.cancel() }
-        for reader in connection.readers.values { reader.task?.cancel() }
-    }
+    private func close(_ id: Int) { connections.removeValue(forKey: id)?.close() }
 }
 
 extension UnixSocketError {
@@ -273,28 +286,5 @@ extension UnixSocketError {
         case .directoryNotPrivate, .notSocket: true
         case .inUse, .system: false
         }
-    }
-}
-
-/// One program that talks to the node.
-final class ControlConnection {
-    let id: Int
-    let socket: UnixConnection
-    let registration: LoopRegistration
-    var watchesWrites = false
-    var pending = 0
-    var tasks: [Task<Void, Never>] = []
-    var topics: Set<String> = []
-    /// The tasks that serve its subscriptions to values.
-    var watches: [Int: Task<Void, Never>] = [:]
-    /// Channels whose messages this program collects.
-    var readers: [ReaderKey: MessageCollector] = [:]
-    /// Events that must come behind the answer to the subscription.
-    var owed: [String] = []
-
-    init(id: Int, socket: UnixConnection, registration: LoopRegistration) {
-        self.id = id
-        self.socket = socket
-        self.registration = registration
     }
 }

@@ -6,6 +6,7 @@ package enum EventKind: String, Sendable {
     case inviteUsed, inviteBurned
     case view, merged, conflict, settled
     case value, notice, sample
+    case message, undelivered
     case roomLeft, ended
 }
 
@@ -21,6 +22,7 @@ struct EndEvent: Encodable, Sendable {
     let topic: String
     let session: String?
     let key: String?
+    var subscription: Int?
     let error: ControlFailure
 }
 

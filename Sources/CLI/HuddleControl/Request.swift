@@ -43,7 +43,8 @@ package enum Request: Codable, Sendable {
         session: String? = nil,
         ifAbsent: Bool? = nil,
         expect: String? = nil,
-        ifRevision: String? = nil
+        ifRevision: String? = nil,
+        encoding: String? = nil
     )
     case deleteValue(
         key: String,
@@ -113,6 +114,8 @@ package enum Request: Codable, Sendable {
         case sendMessage = "message.send"
     }
 
+    static func isOperation(_ name: String) -> Bool { CodingKeys(rawValue: name) != nil }
+
     /// Decodes a line, given its parsed form.
     init(line: [UInt8], json: JSON) throws {
         let op: String = json["op"]?.text ?? ""
@@ -120,7 +123,7 @@ package enum Request: Codable, Sendable {
             self = request
             return
         }
-        guard CodingKeys(rawValue: op) != nil else {
+        guard Self.isOperation(op) else {
             throw ControlFailure.request(
                 op.isEmpty ? "the request has no 'op'" : "unknown op '\(op)'"
             )

@@ -24,6 +24,8 @@ package final class UnixConnection {
     private var input: [UInt8] = []
     private var output: [UInt8] = []
     private var outputStart = 0
+    /// The bytes in `output` that do not count against ``waitingBytes``.
+    private var exemptBytes: Int = 0
     private var isBroken = false
 
     init(_ socket: consuming Descriptor) {
@@ -100,8 +102,18 @@ package final class UnixConnection {
         return flush()
     }
 
+    /// Sends any number of bytes; the caller bounds them by waiting until nothing ``wantsToWrite``.
+    package func send(bytes: [UInt8]) -> Bool {
+        guard !isBroken else { return false }
+        output += bytes
+        exemptBytes += bytes.count
+        return flush()
+    }
+
     private func hasRoom(for count: Int) -> Bool {
-        if output.count - outputStart + count >= Self.waitingBytes { isBroken = true }
+        if output.count - max(outputStart, exemptBytes) + count >= Self.waitingBytes {
+            isBroken = true
+        }
         return !isBroken
     }
 
@@ -118,7 +130,7 @@ package final class UnixConnection {
         }
         if outputStart == output.count {
             output.removeAll(keepingCapacity: output.capacity < 1 << 16)
-            outputStart = 0
+            (outputStart, exemptBytes) = (0, 0)
         }
         return !isBroken
     }
@@ -130,7 +142,7 @@ package final class UnixConnection {
 /// The blocking end of a Unix socket, for a command that asks a node and waits for the answer.
 package final class UnixClient {
     private let socket: Descriptor
-    private var input: [UInt8] = []
+    private var input: FrameBuffer = FrameBuffer()
 
     /// Connects to the socket at `path`.
     ///
@@ -158,22 +170,27 @@ package final class UnixClient {
         }
     }
 
-    /// The next line without its end, or `nil` when the other end closed.
+    /// Whether bytes have been read that no call has returned yet.
+    package var hasInput: Bool { input.count > 0 }
+
+    /// Returns the next line without its newline, or `nil` when the other end has closed.
     ///
-    /// Throws `EAGAIN` if no byte came within `timeout` (`nil` waits for ever).
-    package func receiveLine(timeout: Duration? = nil) throws(SystemError) -> [UInt8]? {
-        let limit = timeout.map { max(1, $0.wholeNanoseconds) } ?? 0
-        try checked("setsockopt", linux_receive_timeout(socket.number, limit))
-        var position = 0
+    /// With `length`, the line has that many bytes, which may include newlines. Throws `EAGAIN` if no
+    /// byte arrives within `timeout`; `nil` waits forever.
+    package func receiveLine(
+        length: Int? = nil,
+        timeout: Duration? = nil
+    ) throws(SystemError) -> [UInt8]? {
         while true {
-            if let end = input[position...].firstIndex(of: UInt8(ascii: "\n")) {
-                defer { input.removeFirst(end + 1) }
-                return Array(input[..<end])
+            if let line = length.map({ input.pop($0, skipping: 1) }) ?? input.popLine() {
+                return line
             }
-            position = input.count
-            let count = readBytes(socket.number, limit: 64 << 10, appendingTo: &input)
-            try checked("read", count)
-            guard count > 0 else { return nil }
+            let limit: Int64 = timeout.map { max(1, $0.wholeNanoseconds) } ?? 0
+            try checked("setsockopt", linux_receive_timeout(socket.number, limit))
+            var bytes: [UInt8] = []
+            try checked("read", readBytes(socket.number, limit: 64 << 10, appendingTo: &bytes))
+            guard !bytes.isEmpty else { return nil }
+            input.append(bytes)
         }
     }
 }

@@ -51,9 +51,15 @@ package final class ControlClient {
     /// A request that has been sent.
     package typealias Pending = (id: Int64, op: String)
 
-    /// Sends a request without waiting; ``answer(to:within:)`` takes its answer.
-    package func send(_ op: String, _ members: [JSON.Member] = []) throws(ControlFailure) -> Pending
-    {
+    /// Whether part of a line has arrived that no call has returned yet.
+    package var hasInput: Bool { !events.isEmpty || socket.hasInput }
+
+    /// Sends a request and its payloads without waiting; ``answer(to:within:)`` takes its answer.
+    package func send(
+        _ op: String,
+        _ members: [JSON.Member] = [],
+        payloads: [[UInt8]] = []
+    ) throws(ControlFailure) -> Pending {
         defer { nextID += 1 }
         let head = [JSON.Member("op", .string(op)), JSON.Member("id", .integer(nextID))]
         let line = Array(JSON.object(head + members).description.utf8)
@@ -65,12 +71,17 @@ package final class ControlClient {
             )
         }
         do {
-            try socket.send(line: line)
+            try socket.send(
+                line: payloads.isEmpty ? line : payloads.reduce(into: line + [0x0a], +=)
+            )
         } catch {
             throw closed
         }
         return (nextID, op)
     }
+
+    /// Sends a request that has no response; a closed connection shows at the next read.
+    package func notify(_ request: JSON) { try? socket.send(line: request.description.utf8) }
 
     /// Waits for the answer to a request; events that arrive first are kept.
     @discardableResult
@@ -115,13 +126,28 @@ package final class ControlClient {
 
     /// The next line from the node, or `nil` if none comes before `deadline`.
     private func receiveLine(until deadline: Instant) throws(ControlFailure) -> ControlReply? {
+        guard let line = try receiveBytes(until: deadline) else { return nil }
+        var reply: ControlReply = try ControlReply(line)
+        if reply.header.event == "message", let length = reply.header.length, length >= 0 {
+            reply.payload = try receiveBytes(length: length, until: .distantFuture) ?? []
+        }
+        return reply
+    }
+
+    private func receiveBytes(
+        length: Int? = nil,
+        until deadline: Instant
+    ) throws(ControlFailure) -> [UInt8]? {
         var line: [UInt8]?
         while true {
             try checkInterruption()
             // At least what the socket's own time-out can tell from "for ever".
             let left = max(deadline - SystemClock.now(), .microseconds(10))
             do {
-                line = try socket.receiveLine(timeout: min(left, .milliseconds(100)))
+                line = try socket.receiveLine(
+                    length: length,
+                    timeout: min(left, .milliseconds(100))
+                )
                 break
             } catch {
                 guard error.isTimeout else { throw closed }
@@ -129,7 +155,7 @@ package final class ControlClient {
             }
         }
         guard let line else { throw closed }
-        return try ControlReply(line)
+        return line
     }
 
     /// The error for a closed connection; a node that still listens has dropped a slow reader.

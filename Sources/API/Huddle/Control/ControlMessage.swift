@@ -1,14 +1,9 @@
-/// The control socket's language: one JSON object a line, in both directions.
-///
-/// A request is `{"op": "status", …}`. Each gets exactly one answer: `{"ok": true, …}` or
-/// `{"error": {"code", "message", "hint"}}`. A request that subscribes gets its answer first and
-/// then lines `{"event": …}` until the connection closes. Requests of one connection are answered in the
-/// order in which they finish; `"id"`, if given, comes back in the answer (`60-lab.md` §3).
+/// The limits of the control socket, whose protocol <doc:ControlSocket> describes.
 package enum ControlMessage {
     /// The longest line, its newline included: an activity of 64 KiB has a place in it as JSON.
     package static let lineBytesMaximum = 1 << 17
     /// Connections a node serves at a time.
-    package static let connectionsMaximum = 32
+    package static let connectionsMaximum = 128
     /// Requests of one connection that may wait for their answers.
     package static let pendingMaximum = 256
 }

@@ -7,9 +7,13 @@ package struct ControlReply: Sendable {
         let id: Int64?
         package let event: String?
         package let error: ControlFailure?
+        /// The size of the payload that follows a `message` event.
+        let length: Int?
     }
 
     package let header: Header
+    /// The payload of a `message` event.
+    package internal(set) var payload: [UInt8] = []
     private let line: [UInt8]
 
     package init(_ line: [UInt8]) throws(ControlFailure) {

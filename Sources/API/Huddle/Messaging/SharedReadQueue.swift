@@ -72,6 +72,25 @@ final class SharedReadQueue: @unchecked Sendable {
         }
     }
 
+    /// Resumes a reader with `true` once it has messages, and with `false` at the end or if cancelled.
+    @inline(__always)
+    func suspend(_ reader: ReadQueue.Reader, _ continuation: Wakeup) {
+        let answer: Bool? = lock.withLock { _ in
+            if concurrency_is_cancelled() { return false }
+            if reader.hasMessages { return true }
+            if queue.isFinished { return false }
+            waiters.append((reader, continuation))
+            return nil
+        }
+        if let answer { continuation.resume(returning: answer) }
+    }
+
+    /// Resumes all waiting readers, so that a cancelled one can end.
+    func interrupt() {
+        let woken: [Wakeup] = update { _ in waiters.removeAll().map(\.continuation) }
+        for continuation in woken { continuation.resume(returning: true) }
+    }
+
     func subscribe(topic: UInt64 = 0) -> MailboxSequence<Message> {
         MailboxSequence(source: update { Subscription(self, $0.subscribe(topic: topic)) })
     }
@@ -138,30 +157,16 @@ final class SharedReadQueue: @unchecked Sendable {
             return messages
         }
 
-        func suspend(_ continuation: Wakeup) {
-            let answer: Bool? = shared.lock.withLock { _ in
-                if concurrency_is_cancelled() { return false }
-                if reader.hasMessages { return true }
-                if shared.queue.isFinished { return false }
-                shared.waiters.append((reader, continuation))
-                return nil
-            }
-            if let answer { continuation.resume(returning: answer) }
-        }
+        func suspend(_ continuation: Wakeup) { shared.suspend(reader, continuation) }
 
-        func interrupt() {
-            let woken: [Wakeup] = shared.update { _ in
-                shared.waiters.removeAll().map(\.continuation)
-            }
-            for continuation in woken { continuation.resume(returning: true) }
-        }
+        func interrupt() { shared.interrupt() }
 
         func endIteration() { shared.update { $0.consume(reader) } }
     }
 }
 
 extension ReadQueue.Slice {
-    fileprivate var sender: Sender {
+    var sender: Sender {
         guard let sender = annotation as? Sender else {
             preconditionFailure("the hub annotates every batch")
         }

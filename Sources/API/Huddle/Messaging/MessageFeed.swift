@@ -1,0 +1,62 @@
+import MeshMessaging
+import MeshTransport
+
+/// Reads a channel for a client outside the process, which confirms each message some time after taking it.
+///
+/// It is sendable because its reader is used only under the lock of its queue.
+package final class MessageFeed: Suspending, @unchecked Sendable {
+    /// Lets a reader be created under that lock.
+    private struct Cursor: @unchecked Sendable {
+        let reader: ReadQueue.Reader
+    }
+
+    private let queue: SharedReadQueue
+    private let cursor: Cursor
+    private var isClosed: Bool = false
+
+    fileprivate init(_ queue: SharedReadQueue) {
+        self.queue = queue
+        cursor = queue.update { Cursor(reader: $0.subscribe()) }
+    }
+
+    deinit { close() }
+
+    /// Returns `true` when there may be messages, and `false` at the end of the session or if cancelled.
+    package func wait() async -> Bool { await Waiter(self).wait() }
+
+    /// Returns the next messages, and stops once they have about `bytes` together.
+    package func take(bytes: Int) -> [Message] {
+        var (messages, cost): ([Message], Int) = ([], 0)
+        while cost < bytes,
+            let slice = queue.update({ isClosed ? nil : $0.take(for: cursor.reader) })
+        {
+            let sender: Sender = slice.sender
+            messages += slice.indices.lazy.map { Message(at: $0, of: slice.batch, from: sender) }
+            cost += slice.batch.cost
+        }
+        return messages
+    }
+
+    /// Counts the oldest `count` unconfirmed messages as processed, which lets their senders continue.
+    package func confirm(_ count: Int) {
+        queue.update { if !isClosed { $0.consume(cursor.reader, count: count) } }
+    }
+
+    /// Ends the reading; senders that wait for an unconfirmed message learn that it was not read.
+    package func close() {
+        queue.update { if !exchange(&isClosed, with: true) { $0.withdraw(cursor.reader) } }
+    }
+
+    func suspend(_ continuation: Wakeup) { queue.suspend(cursor.reader, continuation) }
+
+    func interrupt() { queue.interrupt() }
+}
+
+extension Session {
+    /// Returns a new reader of a channel, as ``messages(on:mode:)`` does.
+    package func feed(on channel: String, mode: DeliveryMode) async -> MessageFeed {
+        await node.withHub(of: key) { hub, _ in
+            MessageFeed(hub.queue(Channel(channel, lane: mode.lane)))
+        }
+    }
+}

@@ -1,0 +1,69 @@
+import Huddle
+import HuddleTesting
+import MeshWire
+import Synchronization
+import Testing
+
+@MainActor
+@Suite("Messages that need a reader")
+struct PublicationTests {
+    private final class Ledger: Sendable {
+        let read = Mutex<[[UInt8]]>([])
+        let confirmed = Mutex<[Int: Int]>([:])
+    }
+
+    @Test(
+        "receipts count exactly what readers confirmed, while they come and go on a lossy link",
+        arguments: 1...8 as ClosedRange<UInt64>
+    )
+    func receipts(seed: UInt64) async throws {
+        let simulation = Simulation(seed: seed)
+        let (sender, recipient) = try await (
+            simulation.participant("a"), simulation.participant("b")
+        )
+        try simulation.network.set(LinkConditions(parsing: "delay 5ms jitter 3ms loss 10%"))
+        let (ledger, clock, requests, size) = (Ledger(), simulation.clock, 200, 7)
+        try await recipient.run {
+            let session = try #require(await recipient.node.room).shared
+            Task {
+                var random = SeededGenerator(seed: seed)
+                while true {
+                    let feed = await session.feed(on: "c", mode: .reliable)
+                    try await clock.sleep(for: .milliseconds(random.next() % 80))
+                    let taken = feed.take(bytes: 1 << 20)
+                    let count = Int(random.next() % UInt64(taken.count + 1))
+                    feed.confirm(count)
+                    ledger.read.withLock { $0 += taken.prefix(count).map(\.payload) }
+                    feed.close()
+                    try await clock.sleep(for: .milliseconds(random.next() % 20))
+                }
+            }
+        }
+        try await sender.run {
+            let session = try #require(await sender.node.room).shared
+            for request in 0..<requests {
+                var publication = Publication(
+                    (0..<size).map { [UInt8(request), UInt8($0)] },
+                    on: "c"
+                )
+                publication.waitsUntilRead = true
+                _ = await publication.send(in: session, on: sender.node) { event in
+                    guard case .finished(let receipts) = event else { return }
+                    ledger.confirmed.withLock { $0[request] = receipts[0].count }
+                }
+                try await clock.sleep(for: .milliseconds(10))
+            }
+        }
+        await simulation.advance(by: .seconds(5))
+        let confirmed = ledger.confirmed.withLock { $0 }
+        let expected = (0..<requests).flatMap { request in
+            (0..<confirmed[request, default: 0]).map { [UInt8(request), UInt8($0)] }
+        }
+        #expect(confirmed.count == requests)
+        #expect(ledger.read.withLock { $0 } == expected)
+        #expect(
+            confirmed.values.contains(0) && confirmed.values.contains(size)
+                && Set(confirmed.values).count > 2
+        )
+    }
+}
