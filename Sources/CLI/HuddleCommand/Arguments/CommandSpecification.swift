@@ -119,4 +119,16 @@ let interfaceOption: OptionSpecification = .value(
     repeatable: true
 )
 
+let channelSessionOption: OptionSpecification = .value(
+    "--session",
+    "NAME",
+    "join this session, or start it (default: room)"
+)
+let channelLaneOption: OptionSpecification = .value(
+    "--lane",
+    "LANE",
+    "reliable (default) or fast",
+    choices: ["reliable", "fast"]
+)
+
 func atOption(_ summary: String) -> OptionSpecification { .value("--at", "HOST[:PORT]", summary) }

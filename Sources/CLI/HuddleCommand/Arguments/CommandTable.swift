@@ -303,6 +303,49 @@ let commandTable: [CommandSpecification] = [
         body: ChatCommand.run
     ),
     CommandSpecification(
+        name: "publish",
+        operands: "CHANNEL [TEXT]",
+        summary: "send messages to the subscribers of a channel",
+        discussion: [
+            "Sends TEXT, or else each line of standard input, waits until the subscribers on other "
+                + "members have read it, and reports who did. A slow subscriber slows the command down. "
+                + "A member without one drops the messages. A message holds 16 MiB less 17 bytes.",
+            "Exits with status 4 if a member could not be reached, or if one that --to names did not "
+                + "read every message. The fast lane may lose messages, and confirms none.",
+        ],
+        examples: [
+            "huddle publish scores 'ada 3'", "huddle publish photos --raw --to bob < cat.jpg",
+        ],
+        operandCount: 1...2,
+        options: [
+            .flag("--raw", "send all of standard input as one message"),
+            .value("--to", "NAME", "send only to this member", repeatable: true),
+            channelSessionOption, channelLaneOption, jsonOption,
+        ],
+        body: PublishCommand.run
+    ),
+    CommandSpecification(
+        name: "subscribe",
+        operands: "CHANNEL",
+        summary: "print the messages that other members send on a channel",
+        discussion: [
+            "Prints each message and a newline. It receives what is published after its line "
+                + "'subscribed' on standard error. On a terminal, control characters are escaped.",
+            "With --json, each line has 'from', 'fingerprint' and 'payload'. A payload that is not "
+                + "UTF-8 is in Base64, and 'encoding' says so.",
+        ],
+        examples: [
+            "huddle subscribe scores --json", "huddle subscribe photos --raw --count 1 > cat.jpg",
+        ],
+        operandCount: 1...1,
+        options: [
+            .value("--count", "N", "exit after N messages"),
+            .flag("--raw", "do not add a newline after each message"),
+            channelSessionOption, channelLaneOption, jsonOption,
+        ],
+        body: SubscribeCommand.run
+    ),
+    CommandSpecification(
         name: "send",
         operands: "FILE|DIR...",
         summary: "send files and folders to the room",
@@ -425,7 +468,7 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "TEXT combines these settings, separated by spaces: loss 5%, loss_burst 3, "
                 + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
-                + "10Mbit/s, queue 25pkt, police 10Mbit/s burst 60kB, outage 5ms every 100ms, "
+                + "10Mbit/s, trace FILE, queue 25pkt, police 10Mbit/s burst 60kB, outage 5ms every 100ms, "
                 + "mtu 1280B, down. The syntax of tc-netem also works.",
             "Conditions affect outgoing packets only, and a cut affects both directions, unless "
                 + "--direction is given. Cuts apply first, and otherwise the newest rule that "
@@ -507,6 +550,8 @@ let commandTable: [CommandSpecification] = [
                 + "--rtt. 'new FILE' creates an experiment file, 'check FILE' validates one, and "
                 + "'run FILE' performs it. 'diff DIR DIR' compares two results. The exit status "
                 + "is 3 if an expectation fails, and 1 if the requested faults did not happen.",
+            "If both experiments have 'repeat', 'diff' compares the means over their seeds, and "
+                + "--fail-over applies only to a change whose whole confidence interval exceeds it.",
             "'relay' forwards any program's datagrams from --listen to --to, and the replies back. Both take "
                 + "IP:PORT, or a port on loopback. The conditions apply in both directions unless "
                 + "--direction is given; 'out' leads to the server. On Ctrl-C, it prints the "
@@ -522,6 +567,8 @@ let commandTable: [CommandSpecification] = [
         verbs: ["sweep", "new", "check", "run", "diff", "relay", "agent"],
         options: [
             .value("--out", "DIR", "write the results and report.html to this folder"),
+            .flag("--pcap", "also write each node's decrypted packets to that folder"),
+            .flag("--allow-programs", "run: let the file start the commands that it names"),
             .value("--seed", "N", "seed of the faults (default: the file's, or 1)"),
             .value(
                 "--backend",

@@ -161,7 +161,7 @@ extension Invocation {
             let limit = command.operands.hasSuffix("...") ? "at most \(most)" : "no more"
             throw .usage(
                 "'huddle \(command.name)' takes \(limit) arguments: '\(first)'",
-                hint: ["chat", "fault", "values"].contains(command.name)
+                hint: ["chat", "fault", "publish", "values"].contains(command.name)
                     ? "put the text in quotation marks" : nil,
                 command: command.name
             )

@@ -46,6 +46,7 @@ enum UpCommand {
             places: places
         )
         NodeLog.attach(to: &configuration) { Terminal.log($0.printable) }
+        configuration.releasesUnreadChannels = true
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
