@@ -176,8 +176,9 @@ let package = Package(
             "Lab/HuddleLab",
             [
                 "HuddleMeasurement",
-                "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine",
-                "MeshFaults", "MeshNet", "MeshWire",
+                "HuddleConsole", "HuddleControl", "HuddleSQLite", "HuddleTesting", "Huddle",
+                "MeshEngine",
+                "MeshFaults", "MeshNet", "MeshStore", "MeshWire",
             ]
         ),
         layer(
@@ -323,7 +324,7 @@ let package = Package(
             "CommandTests",
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
-                "HuddleMeasurement",
+                "HuddleMeasurement", "HuddleLab",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
             ],
@@ -428,7 +429,7 @@ if Context.environment["HUDDLE_OPTIMIZE"] == "command" {
             "MeshTransport", "MeshPlayback", "MeshContent", "MeshFaults", "MeshStore", "MeshNet",
             "MessageCoding", "CoreTransferable", "Combine",
         ],
-        ["HuddleLab", "HuddleWeb", "HuddleDesktop", "HuddleSQLite", "MeshScenarios"],
+        ["HuddleLab", "HuddleWeb", "HuddleDesktop", "MeshScenarios"],
     ]
     for (first, second) in sequences.flatMap({ zip($0, $0.dropFirst()) }) {
         package.targets.first { $0.name == second }?.dependencies.append(.byName(name: first))

@@ -25,11 +25,14 @@ struct ExperimentMutationTests {
     }
 
     private static let names =
-        (try? FileManager.default.contentsOfDirectory(atPath: ExperimentTests.examples)) ?? ["none"]
+        (try? FileManager.default.contentsOfDirectory(atPath: ExperimentTests.examples))?.filter {
+            $0.hasSuffix(".json5")
+        } ?? ["none"]
 
     private func run(_ text: String) throws -> Program.Outcome {
         let home = try Home()
         defer { home.remove() }
+        try home.shell("cp '\(ExperimentTests.examples)'/*.trace .")
         return try home.lab("run", text)
     }
 

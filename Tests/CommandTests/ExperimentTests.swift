@@ -35,7 +35,9 @@ struct ExperimentTests {
 
     @Test(
         "each example passes",
-        arguments: try FileManager.default.contentsOfDirectory(atPath: examples)
+        arguments: try FileManager.default.contentsOfDirectory(atPath: examples).filter {
+            $0.hasSuffix(".json5")
+        }
     )
     func example(name: String) throws {
         let outcome = try Program.run(["lab", "run", "\(Self.examples)/\(name)"])
@@ -80,22 +82,7 @@ struct ExperimentTests {
     )
     func overSSH() throws {
         try withFile(Self.impossible) { home, _ in
-            let output = try home.shell(
-                """
-                unshare -nm bash -e <<'SCRIPT'
-                ip link set lo up; mount -t tmpfs none /run; mkdir /run/sshd
-                ssh-keygen -q -t ed25519 -N '' -f key
-                printf '%s\\n' "IdentityFile $PWD/key" "UserKnownHostsFile $PWD/known" \
-                    'StrictHostKeyChecking no' >config
-                /usr/sbin/sshd -D -e -f /dev/null -h $PWD/key -o StrictModes=no -o UsePAM=yes -o PidFile=none \
-                    -o AuthorizedKeysFile=$PWD/key.pub 2>log &
-                trap "kill $!" EXIT
-                timeout 60 sh -c 'until grep -q listening log; do sleep .1; done'
-                huddle lab run x.json5 --hosts 127.0.0.1 --ssh-config config --json \
-                    --remote-huddle "$(command -v huddle)" || test $? = 3
-                SCRIPT
-                """
-            )
+            let output = try home.shell(Home.throughSSH("x.json5 --json || test $? = 3"))
             #expect(try verdicts(output) == [true, true, true, false])
         }
     }

@@ -22,6 +22,23 @@ extension Home {
         return outcome.output
     }
 
+    /// Returns a script that runs `huddle lab run` with these words, against an SSH server in a network namespace.
+    static func throughSSH(_ words: String) -> String {
+        """
+        unshare -nm bash -e <<'SCRIPT'
+        ip link set lo up; mount -t tmpfs none /run; mkdir /run/sshd
+        ssh-keygen -q -t ed25519 -N '' -f key
+        printf '%s\\n' "IdentityFile $PWD/key" "UserKnownHostsFile $PWD/known" \
+            'StrictHostKeyChecking no' >config
+        /usr/sbin/sshd -D -e -f /dev/null -h $PWD/key -o StrictModes=no -o UsePAM=yes -o PidFile=none \
+            -o AuthorizedKeysFile=$PWD/key.pub 2>log &
+        trap "kill $!" EXIT
+        timeout 60 sh -c 'until grep -q listening log; do sleep .1; done'
+        huddle lab run --hosts 127.0.0.1 --ssh-config config --remote-huddle "$(command -v huddle)" \(words)
+        SCRIPT
+        """
+    }
+
     /// Runs a command on a colour terminal and returns what the terminal received.
     func terminal(_ command: String) throws -> String {
         try shell("env -u NO_COLOR TERM=xterm script -qec '\(command)' /dev/null")

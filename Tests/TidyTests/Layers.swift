@@ -66,8 +66,9 @@ enum Layers {
         ],
         "HuddleLab": [
             "HuddleMeasurement",
-            "HuddleConsole", "HuddleControl", "HuddleTesting", "Huddle", "MeshEngine", "MeshFaults",
-            "MeshNet", "MeshWire",
+            "HuddleConsole", "HuddleControl", "HuddleSQLite", "HuddleTesting", "Huddle",
+            "MeshEngine", "MeshFaults",
+            "MeshNet", "MeshStore", "MeshWire",
         ],
         "HuddleBench": [
             "HuddleMeasurement",

@@ -62,11 +62,18 @@ package struct ChildProcess: Sendable {
         unsafe posix_spawnattr_init(&attributes)
         defer { unsafe posix_spawnattr_destroy(&attributes) }
         let group = newSession ? 0x80 : Int32(POSIX_SPAWN_SETPGROUP)  // POSIX_SPAWN_SETSID
-        unsafe posix_spawnattr_setflags(&attributes, Int16(group | Int32(POSIX_SPAWN_SETSIGMASK)))
+        unsafe posix_spawnattr_setflags(
+            &attributes,
+            Int16(group | Int32(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF))
+        )
         unsafe posix_spawnattr_setpgroup(&attributes, 0)
         var none = sigset_t()
         unsafe sigemptyset(&none)
         unsafe posix_spawnattr_setsigmask(&attributes, &none)
+        // This process ignores SIGPIPE, which the child would inherit.
+        var restored: sigset_t = none
+        unsafe sigaddset(&restored, SIGPIPE)
+        unsafe posix_spawnattr_setsigdefault(&attributes, &restored)
 
         var id = pid_t()
         let code = unsafe withCStrings([program] + arguments) { words in

@@ -26,6 +26,8 @@ enum DiffCommand {
         /// The labels of the runs that have no counterpart.
         var onlyInFirst: [String] = []
         var onlyInSecond: [String] = []
+        /// The comparison of the means, which decides if both experiments were repeated.
+        var estimates: [RepeatedComparison.Estimate]?
     }
 
     static func run(_ invocation: Invocation) throws(Failure) -> Int32 {
@@ -37,10 +39,29 @@ enum DiffCommand {
         } catch {
             throw .usage("\(error)", command: "lab")
         }
-        let comparison: Comparison = try compare(
-            RunDirectory(invocation.operands[1]).readSummary(),
-            RunDirectory(invocation.operands[2]).readSummary()
-        )
+        let first: ExperimentSummary = try RunDirectory(invocation.operands[1]).readSummary()
+        let second: ExperimentSummary = try RunDirectory(invocation.operands[2]).readSummary()
+        var comparison: Comparison = compare(first, second)
+        if let repeated = RepeatedComparison(first, second) {
+            comparison.estimates = repeated.estimates
+            let notes: [String] = differingFacts(first, second) + repeated.notes
+            Terminal.print(
+                invocation.wantsJSON
+                    ? RunDirectory.json(comparison)
+                    : (notes.map(\.printable) + [repeated.text(limit: limit)]).joined(
+                        separator: "\n"
+                    )
+            )
+            guard let limit else { return ExitCode.success }
+            let isOver: Bool =
+                repeated.estimates.contains { $0.exceeds(limit) } || repeated.hasUnpairedCell
+            return isOver ? ExitCode.expectation : ExitCode.success
+        }
+        if limit != nil, first.seed != second.seed || first.backend != .simulated {
+            comparison.warnings.append(
+                "single runs also differ by chance; give the experiment 'repeat: 5' for confidence intervals"
+            )
+        }
         Terminal.print(invocation.wantsJSON ? RunDirectory.json(comparison) : text(comparison))
         let isOver: Bool = comparison.changes.contains { change in
             limit.map { abs(change.ratio) > $0 } ?? false
@@ -48,21 +69,25 @@ enum DiffCommand {
         return isOver ? ExitCode.expectation : ExitCode.success
     }
 
-    private static func compare(
+    private static func differingFacts(
         _ first: ExperimentSummary,
         _ second: ExperimentSummary
-    ) -> Comparison {
-        var comparison: Comparison = Comparison()
+    ) -> [String] {
         let facts: [(String, String, String)] = [
             ("name", first.name, second.name), ("backend", "\(first.backend)", "\(second.backend)"),
             ("seed", "\(first.seed)", "\(second.seed)"),
             ("verdict", "\(first.verdict)", "\(second.verdict)"),
             ("number of runs", "\(first.runs.count)", "\(second.runs.count)"),
         ]
-        comparison.warnings = facts.filter { $0.1 != $0.2 }.map {
-            "the \($0.0) differs: \($0.1) and \($0.2)"
-        }
-        for (old, new) in pairs(first.runs, second.runs) {
+        return facts.filter { $0.1 != $0.2 }.map { "the \($0.0) differs: \($0.1) and \($0.2)" }
+    }
+
+    private static func compare(
+        _ first: ExperimentSummary,
+        _ second: ExperimentSummary
+    ) -> Comparison {
+        var comparison: Comparison = Comparison(warnings: differingFacts(first, second))
+        for (old, new) in pairUp(first.runs, second.runs, where: haveSameParameters) {
             let label: String = old?.label ?? new?.label ?? ""
             if let old, let new {
                 if !haveSameParameters(old, new) {
@@ -101,24 +126,6 @@ enum DiffCommand {
             }
         }
         return comparison
-    }
-
-    /// Pairs runs by their parameters; if none match and both sides have equally many, by position.
-    private static func pairs(
-        _ first: [RunResult],
-        _ second: [RunResult]
-    ) -> [(RunResult?, RunResult?)] {
-        var unpaired: [RunResult] = second
-        let matched: [(RunResult?, RunResult?)] = first.map { old in
-            (
-                old,
-                unpaired.firstIndex { haveSameParameters(old, $0) }.map { unpaired.remove(at: $0) }
-            )
-        }
-        if first.count == second.count, unpaired.count == second.count {
-            return zip(first, second).map { ($0, $1) }
-        }
-        return matched + unpaired.map { (nil, $0) }
     }
 
     private static func haveSameParameters(_ one: RunResult, _ other: RunResult) -> Bool {

@@ -28,11 +28,15 @@ enum ExperimentCommand {
             try invocation.choice("--backend", BackendKind.init)
             ?? (invocation.has("--hosts") ? .ssh : given.backend)
         let hosts: RemoteHosts? = try hosts(invocation, backend: experiment.backend)
+        try checkPrograms(of: experiment, isAllowed: invocation.has("--allow-programs"))
+        guard invocation.has("--out") || !invocation.has("--pcap") else {
+            throw .usage("--pcap needs --out DIR for its files", command: "lab")
+        }
         let directory: RunDirectory? = invocation.value("--out").map(RunDirectory.init)
         try directory?.prepare()
         let replay: [String] =
             ["huddle", "lab"] + invocation.operands
-            + invocation.words(except: ["--out", "--json", "--seed"])
+            + invocation.words(except: ["--out", "--pcap", "--json", "--seed"])
             + ["--seed", "\(experiment.seed)"]
         let progress: ProgressLine = ProgressLine(
             runs: experiment.runCount,
@@ -44,6 +48,8 @@ enum ExperimentCommand {
             result = try await ExperimentResult(
                 running: experiment,
                 hosts: hosts,
+                directory: directory,
+                capturesPackets: invocation.has("--pcap"),
                 replay: replay.map(quoted).joined(separator: " "),
                 progress: progress.show
             )
@@ -77,6 +83,27 @@ enum ExperimentCommand {
         return isPlain
             ? word
             : "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+    }
+
+    private static func checkPrograms(of experiment: Experiment, isAllowed: Bool) throws(Failure) {
+        guard !experiment.commands.isEmpty else { return }
+        guard experiment.backend != .simulated else {
+            throw Failure(
+                "usage",
+                "the simulated backend cannot run programs, because they do not follow its virtual time",
+                hint:
+                    "add --backend processes --allow-programs, or test a Swift program in virtual time with HuddleTesting",
+                exit: ExitCode.usage
+            )
+        }
+        guard !isAllowed else { return }
+        throw Failure(
+            "usage",
+            (["this experiment starts programs with your rights:"]
+                + experiment.commands.map { "          \($0.printable)" }).joined(separator: "\n"),
+            hint: "if you trust the file and these programs, add --allow-programs",
+            exit: ExitCode.usage
+        )
     }
 
     private static func hosts(
@@ -115,7 +142,7 @@ enum ExperimentCommand {
         var figures: Grid = Grid()
         for key in run.metrics.keys.sorted()
         where key.hasSuffix(".p50") || key == "bulk.goodput" || key == "fast.loss" {
-            let name: String = key.replacing(".p50", with: "")
+            let name: String = key.hasSuffix(".p50") ? String(key.dropLast(4)) : key
             let percentiles: [String] = ["p50", "p95", "p99", "p999", "max"].map {
                 "\($0) \(Metric.text(run.metrics["\(name).\($0)"], of: key))"
             }
@@ -136,7 +163,12 @@ enum ExperimentCommand {
         }
         let heading: String = run.label.isEmpty ? "" : Style.bold(run.label.printable)
         let verdicts: String = run.expectations.isEmpty ? "no expectations to check" : checks.text
-        return ([heading, verdicts, figures.text] + (links + run.problems).map(\.printable))
+        let output: [String] = run.expectations.compactMap(\.output).flatMap {
+            $0.isEmpty
+                ? [] : ["last output of the failed program:"] + $0.map { "  | \($0)".printable }
+        }
+        return
+            ([heading, verdicts] + output + [figures.text] + (links + run.problems).map(\.printable))
             .filter { !$0.isEmpty }
             .joined(separator: "\n")
     }

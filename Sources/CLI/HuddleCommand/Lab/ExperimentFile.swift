@@ -20,13 +20,13 @@ enum ExperimentFile {
             { between: ["n1", "n3"], delay: "20ms", loss: "2%" },
           ],
 
-          // Kinds: echo, stream, bulk, state and churn.
+          // Kinds: echo, stream, bulk, state, churn and program.
           workload: [
             { kind: "echo", from: "n1", to: "*", rate: "20/s", lane: "reliable" },
             { kind: "state", from: "*", rate: "2/s" },
           ],
 
-          // Faults: partition, heal, kill, leave, restart and pause.
+          // Faults: partition, heal, link, kill, leave, restart, pause and power-cut.
           timeline: [{ at: "6s", fault: "partition", shape: "isolate:n3", for: "3s", id: "split" }],
 
           expect: [
@@ -67,7 +67,7 @@ enum ExperimentFile {
             throw failure("\(path) is not valid text; save it as UTF-8")
         }
         do {
-            let experiment: Experiment = try Experiment(parsing: text)
+            let experiment: Experiment = try Experiment(parsing: text, folder: folder(of: path))
             for warning in experiment.warnings {
                 Terminal.log(
                     "\(path):\(warning.line):\(warning.column): warning: \(warning.message)"
@@ -78,6 +78,15 @@ enum ExperimentFile {
         } catch {
             throw failure("\(path):\(error.line):\(error.column): \(error.message.prefix(600))")
         }
+    }
+
+    /// Returns the folder of a file, or the current one for a pipe.
+    private static func folder(of path: String) -> String {
+        let isPipe: Bool =
+            path.hasPrefix("/dev/") && !path.hasPrefix("/dev/shm/") || path.hasPrefix("/proc/")
+        return isPipe
+            ? FileManager.default.currentDirectoryPath
+            : URL(filePath: path).absoluteURL.deletingLastPathComponent().path
     }
 
     static func check(_ invocation: Invocation) throws(Failure) {

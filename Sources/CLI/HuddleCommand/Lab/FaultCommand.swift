@@ -1,3 +1,4 @@
+import Foundation
 import Huddle
 import HuddleConsole
 import HuddleControl
@@ -56,7 +57,7 @@ enum FaultCommand {
             return .setFault(
                 cut: cuts,
                 to: invocation.all("--to"),
-                conditions: words.isEmpty ? nil : words.joined(separator: " "),
+                conditions: words.isEmpty ? nil : conditions(words),
                 direction: try invocation.choice("--direction", FaultDirection.init)?.rawValue,
                 duration: invocation.value("--for")
             )
@@ -77,6 +78,22 @@ enum FaultCommand {
             )
         }
         return verb == "clear" ? .clearFaults(cutsOnly: nil) : .listFaults
+    }
+
+    /// Joins the words of conditions, and makes the path of a trace absolute for the node.
+    private static func conditions(_ words: [String]) -> String {
+        var words: [String] = words
+        if let index = words.dropLast().firstIndex(where: { $0.lowercased() == "trace" }) {
+            words.replaceSubrange(
+                index...index + 1,
+                with: [ConditionsParser.setting(forTrace: words[index + 1])]
+            )
+        }
+        let (file, rest): (String?, String) = ConditionsParser.removingTrace(
+            from: words.joined(separator: " ")
+        )
+        return file.map { "\(ConditionsParser.setting(forTrace: URL(filePath: $0).path)) \(rest)" }
+            ?? rest
     }
 
     private static func text(_ list: FaultList) -> String {
@@ -100,7 +117,7 @@ extension Invocation {
         let text: String = all("--fault").joined(separator: " ")
         guard !text.isEmpty else { return nil }
         do {
-            let parser: ConditionsParser = try ConditionsParser(text)
+            let parser: ConditionsParser = try ConditionsParser(loadingFilesOf: text)
             for warning in parser.warnings { FaultCommand.warn(warning) }
             return parser.conditions
         } catch {

@@ -5,13 +5,13 @@ import HuddleLab
 /// `huddle lab`: selects the subcommand, and rejects the arguments of the others.
 enum LabCommand {
     private static let running: [String] = [
-        "--out", "--seed", "--backend", "--hosts", "--remote-huddle", "--ssh-config",
+        "--out", "--pcap", "--seed", "--backend", "--hosts", "--remote-huddle", "--ssh-config",
     ]
     private static let forms: [String: (operands: String, options: [String])] = [
         "sweep": ("", running + ["--loss", "--rtt", "--rate", "--duration"]),
         "new": ("FILE", []),
         "check": ("FILE", []),
-        "run": ("FILE", running),
+        "run": ("FILE", running + ["--allow-programs"]),
         "diff": ("DIR DIR", ["--fail-over"]),
         "relay": ("", ["--listen", "--to", "--fault", "--direction", "--seed"]),
         "agent": ("", ["--remote"]),
@@ -40,7 +40,8 @@ enum LabCommand {
         case "run": return try await ExperimentCommand.run(invocation)
         case "diff": return try DiffCommand.run(invocation)
         case "relay": return try await RelayCommand.run(invocation)
-        default: try await AgentProcess.run(isRemote: invocation.has("--remote"))
+        default:
+            try await AgentProcess.run(isRemote: invocation.has("--remote"), version: Usage.version)
         }
         return ExitCode.success
     }

@@ -35,12 +35,12 @@ struct Expectation: Sendable {
         var name: String = match.1.lowercased()
         var suffix: String? = match.3?.lowercased()
         if let whole = suffix.map({ "\(name).\($0)" }), Statistic(rawValue: suffix ?? "") == nil,
-            !Metric.all.contains(where: { $0.name == name })
+            Metric.named(name) == nil
         {
             (name, suffix) = (whole, nil)
         }
-        guard let metric = Metric.all.first(where: { $0.name == name }) else {
-            throw place.unknown("metric", name, among: Metric.all.map(\.name))
+        guard let metric = Metric.named(name) else {
+            throw place.unknown("metric", name, among: Metric.all.map(\.name) + ["program.NAME"])
         }
         self.metric = metric
         let words: [String] = FaultUnits.joiningUnits(

@@ -9,9 +9,7 @@ package struct Experiment: Sendable {
     /// One cell of the matrix.
     struct Cell: Sendable {
         var parameters: [Parameter] = []
-        var links: [NodePair: LinkConditions] = [:]
-        /// The conditions in the words of the file.
-        var texts: [NodePair: String] = [:]
+        var links: LinkSchedule = LinkSchedule()
     }
 
     private enum Consistency: String, CaseIterable { case available, majority }
@@ -29,6 +27,11 @@ package struct Experiment: Sendable {
     let repeats: Int
     let nodes: NodeNames
     private(set) var requiresMajority: Bool = false
+    private(set) var isDurable: Bool = false
+    /// The folder of the file, from which its traces are read and in which its programs run.
+    let folder: String
+    let traces: TraceLibrary
+    private(set) var programs: [Program] = []
     private(set) var workloads: [Workload] = []
     private(set) var timeline: Timeline
     private(set) var expectations: [Expectation] = []
@@ -36,8 +39,11 @@ package struct Experiment: Sendable {
 
     package var nodeCount: Int { nodes.all.count }
     package var runCount: Int { cells.count * repeats }
+    /// The commands that a run starts.
+    package var commands: [String] { programs.map(\.text) }
 
-    package init(parsing text: String) throws(FileError) {
+    package init(parsing text: String, folder: String = ".") throws(FileError) {
+        (self.folder, traces) = (folder, TraceLibrary(folder: folder))
         let root: JSON5 = try JSON5.parse(text)
         let fields: Fields = try Fields(
             root,
@@ -63,16 +69,17 @@ package struct Experiment: Sendable {
         nodes = try NodeNames(fields.require("nodes"))
         timeline = try Timeline(fields["timeline"], nodes: nodes, duration: duration)
         if let room = fields["room"] {
-            let consistency: Consistency? = try Fields(room, keys: ["consistency"])["consistency"]?
-                .choice("consistency")
-            requiresMajority = consistency == .majority
+            let settings: Fields = try Fields(room, keys: ["consistency", "durable"])
+            requiresMajority =
+                try settings["consistency"]?.choice("consistency") == Consistency.majority
+            isDurable = try settings["durable"]?.flag() ?? false
         }
         try readCells(links: fields["links"], matrix: fields["matrix"])
         for item in try fields["workload"]?.list(limit: 32) ?? [] { try readWorkload(item) }
         for item in try fields["expect"]?.list(limit: 100) ?? [] { try readExpectation(item) }
         warnings += timeline.omissions
         if timeline.faults.contains(where: {
-            [.kill, .leave].contains($0.kind) && $0.end ?? 0 > duration
+            $0.kind.stopsNode && $0.end ?? 0 > duration
         }) {
             warn(
                 "a restart is due after the end of the run, so its node stays down",
@@ -92,11 +99,11 @@ package struct Experiment: Sendable {
                 item,
                 keys: ["between", "from", "to"] + LinkSettings.keys
             )
-            let selected: Set<NodePair> = Set(try pairs(of: fields, at: item))
+            let selected: Set<NodePair> = Set(try nodes.pairs(of: fields, at: item))
             for index in groups.indices where groups[index].pairs.contains(where: selected.contains)
             {
                 var changed: LinkSettings = groups[index].settings
-                try changed.apply(fields.members)
+                try changed.apply(fields.members, traces: traces)
                 groups.append((changed, groups[index].pairs.filter(selected.contains)))
                 groups[index].pairs.removeAll(where: selected.contains)
             }
@@ -108,39 +115,24 @@ package struct Experiment: Sendable {
                 cell.parameters.append(Parameter(key: key, value: try value.text()))
             }
             for var group in groups {
-                try group.settings.apply(overrides)
-                let parser: ConditionsParser? = try? group.settings.parse()
-                let text: String = group.settings.text
-                for pair in group.pairs {
-                    (cell.links[pair], cell.texts[pair]) = (parser?.conditions, text)
-                }
-                for warning in parser?.warnings ?? [] { warn(warning, at: list ?? matrix) }
+                try group.settings.apply(overrides, traces: traces)
+                try cell.links.add(
+                    group.pairs,
+                    settings: group.settings,
+                    faults: timeline.faults,
+                    duration: duration,
+                    traces: traces
+                )
+            }
+            for warning in cell.links.warnings {
+                warn(
+                    warning,
+                    at: list ?? matrix
+                        ?? timeline.faults.lazy.compactMap(\.change).first?.members[0].value
+                )
             }
             cells.append(cell)
         }
-    }
-
-    private func pairs(of fields: Fields, at place: JSON5) throws(FileError) -> [NodePair] {
-        let pairs: [NodePair]
-        if let between = fields["between"] {
-            try fields.reject(["from", "to"], for: "a link with 'between'")
-            let ends: [JSON5] = try between.list(limit: 2)
-            guard ends.count == 2 else {
-                throw between.error("expected two ends, as in [\"a\", \"*\"]")
-            }
-            pairs = try NodePair.all(
-                from: nodes.select(ends[0]),
-                to: nodes.select(ends[1]),
-                both: true
-            )
-        } else {
-            pairs = try NodePair.all(
-                from: nodes.select(fields["from"]),
-                to: nodes.select(fields["to"])
-            )
-        }
-        guard !pairs.isEmpty else { throw place.error("a link needs two different nodes") }
-        return pairs
     }
 
     private func combinations(
@@ -164,8 +156,11 @@ package struct Experiment: Sendable {
         let fields: Fields = try Fields(item, keys: Workload.keys)
         let workload: Workload = try Workload(fields, nodes: nodes, duration: duration)
         guard workload.kind != .churn else { return try timeline.addChurn(workload, fields) }
+        guard workload.kind != .program else {
+            return try programs.append(Program(workload, fields))
+        }
         guard messageCount(of: workload).isFinite else {
-            throw item.error("a bulk transfer needs 'bytes', or a 'rate' on its links")
+            throw item.error("a bulk transfer needs 'bytes', or a 'rate' or 'trace' on its links")
         }
         workloads.append(workload)
         guard workloads.map(messageCount).reduce(0, +) <= Self.messageLimit else {
@@ -180,8 +175,11 @@ package struct Experiment: Sendable {
         let streams: Int = workload.kind == .state ? workload.senders.count : workload.pairs.count
         let weight: Int = 1 + workload.size / Workload.bulkMessageBytes
         if let count = workload.count { return Double(count) * Double(streams * weight * runCount) }
+        guard workload.start < workload.end else { return 0 }
         let rates: [Double] = cells.flatMap { cell in
-            workload.pairs.map { cell.links[$0]?.rateBitsPerSecond.map { Double($0) } ?? .infinity }
+            workload.pairs.map {
+                cell.links.capacity(of: $0, during: workload.start..<workload.end)
+            }
         }
         return rates.reduce(0, +) / 8 / Double(Workload.bulkMessageBytes)
             * (workload.end - workload.start) * Double(repeats)
@@ -212,10 +210,11 @@ package struct Experiment: Sendable {
             (writes.senders, writes.rate) = (writes.receivers, 1)
             workloads.append(writes)
         }
-        let measured: [String] = workloads.filter { $0.kind != .state }.flatMap {
-            [$0.kind.rawValue, $0.lane.rawValue]
-        }
-        if ["bulk", "reliable", "fast"].contains(family), !measured.contains(family) {
+        let measured: [String] =
+            workloads.filter { $0.kind != .state }.flatMap {
+                [$0.kind.rawValue, $0.lane.rawValue]
+            } + programs.map { _ in "program" }
+        if ["bulk", "reliable", "fast", "program"].contains(family), !measured.contains(family) {
             warn("no workload measures \(expectation.metric.name)", at: item)
         }
     }

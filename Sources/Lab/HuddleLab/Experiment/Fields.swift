@@ -65,6 +65,13 @@ extension JSON5 {
         return number
     }
 
+    func flag() throws(FileError) -> Bool {
+        guard let flag = Bool(try text().lowercased()) else {
+            throw error("expected true or false")
+        }
+        return flag
+    }
+
     func choice<Choice: CaseIterable & RawRepresentable<String>>(
         _ subject: String
     ) throws(FileError) -> Choice {

@@ -28,13 +28,16 @@ struct LinkSettings: Hashable, Sendable {
 
     static let keys: [String] = ["profile"] + LinkConditions.vocabulary.map(\.key)
     private static let alternatives: [[String]] = [
-        ["delay", "rtt"], ["loss", "ge", "preset"], ["queue", "limit"],
+        ["delay", "rtt"], ["loss", "ge", "preset"], ["queue", "limit"], ["rate", "trace"],
     ]
 
     private var values: [String: String] = Profile.lan.values
 
     /// Applies a profile first, which replaces all settings, and then the other keys.
-    mutating func apply(_ members: [(key: String, value: JSON5)]) throws(FileError) {
+    mutating func apply(
+        _ members: [(key: String, value: JSON5)],
+        traces: TraceLibrary
+    ) throws(FileError) {
         for (key, value) in members where key == "profile" {
             values = try (value.choice("profile") as Profile).values
         }
@@ -55,14 +58,12 @@ struct LinkSettings: Hashable, Sendable {
             values[key] = !isFlag ? text : text.lowercased() == "true" ? "" : nil
         }
         do {
-            _ = try parse()
+            _ = try traces.parse(text)
         } catch {
             let place: JSON5? = (members.first { $0.key == error.key } ?? members.last)?.value
             if let place { throw place.error(error.description) }
         }
     }
-
-    func parse() throws(FaultSyntaxError) -> ConditionsParser { try ConditionsParser(text) }
 
     var text: String {
         var values: [String: String] = values
@@ -70,6 +71,11 @@ struct LinkSettings: Hashable, Sendable {
         if let loss = values["loss"], (try? FaultUnits.probability(loss, "")) == 0 {
             values["loss_burst"] = nil
         }
-        return values.map { $1.isEmpty ? $0 : "\($0) \($1)" }.sorted().joined(separator: " ")
+        let trace: [String] =
+            values.removeValue(forKey: "trace").map { [ConditionsParser.setting(forTrace: $0)] }
+            ?? []
+        return (values.map { $1.isEmpty ? $0 : "\($0) \($1)" } + trace).sorted().joined(
+            separator: " "
+        )
     }
 }

@@ -1,3 +1,4 @@
+import Foundation
 import HuddleConsole
 
 /// A quantity that a run measures.
@@ -52,6 +53,16 @@ package struct Metric: Sendable {
     let kind: Kind
     let unit: Unit
 
+    /// Returns a built-in metric, or that of a program's samples.
+    static func named(_ name: String) -> Metric? {
+        guard name.hasPrefix("program.") else { return all.first { $0.name == name } }
+        let own: Substring = name.dropFirst("program.".count)
+        let isValid: Bool =
+            (1...64).contains(own.count)
+            && own.allSatisfy { $0.isASCII && ($0.isLowercase || $0.isNumber || $0 == "_") }
+        return isValid ? Metric(name: name, kind: .distribution(), unit: .count) : nil
+    }
+
     func basis(of statistic: Statistic?) -> Basis {
         switch (name, statistic) {
         case ("room.view_changes", _), ("failover.time", .count), ("rejoin.time", .count): .views
@@ -69,7 +80,8 @@ package struct Metric: Sendable {
     }
 
     func matches(_ sample: Sample) -> Bool {
-        sample.metric == name || name == "rtt" && sample.metric.hasSuffix(".rtt")
+        sample.metric == name
+            || name == "rtt" && ["reliable.rtt", "fast.rtt"].contains(sample.metric)
     }
 
     /// Formats the value of a key such as `fast.rtt.p99`.
@@ -78,6 +90,10 @@ package struct Metric: Sendable {
         let unit: Unit = all.first { "\(key).".hasPrefix("\($0.name).") }?.unit ?? .count
         // A result file may hold any number.
         guard abs(value) < 1e18 else { return "\(value)" }
+        // A program chooses its own scale.
+        if key.hasPrefix("program."), value != value.rounded() {
+            return String(format: abs(value) < 1000 ? "%.4g" : "%.0f", value)
+        }
         if key.hasSuffix(".unfinished") { return significant(value) }
         if unit == .bitsPerSecond { return "\(significant(value / 1e6)) Mbit/s" }
         let isCount: Bool = unit == .count || key.hasSuffix(".count")

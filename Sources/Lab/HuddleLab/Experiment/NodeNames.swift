@@ -44,6 +44,30 @@ struct NodeNames: Sendable {
         throw place.unknown("node", name, among: all + alternatives)
     }
 
+    /// Returns the directions that `between`, or `from` and `to`, select.
+    func pairs(of fields: Fields, at place: JSON5) throws(FileError) -> [NodePair] {
+        let pairs: [NodePair]
+        if let between = fields["between"] {
+            try fields.reject(["from", "to"], for: "a link with 'between'")
+            let ends: [JSON5] = try between.list(limit: 2)
+            guard ends.count == 2 else {
+                throw between.error("expected two ends, as in [\"a\", \"*\"]")
+            }
+            pairs = try NodePair.all(
+                from: select(ends[0]),
+                to: select(ends[1]),
+                both: true
+            )
+        } else {
+            pairs = try NodePair.all(
+                from: select(fields["from"]),
+                to: select(fields["to"])
+            )
+        }
+        guard !pairs.isEmpty else { throw place.error("a link needs two different nodes") }
+        return pairs
+    }
+
     private mutating func add(_ item: JSON5) throws(FileError) {
         var fields: Fields?
         if case .object = item.content {

@@ -3,7 +3,18 @@ import MeshWire
 
 /// A fault with its interval, in seconds since the start of a run.
 struct Fault: Sendable {
-    enum Kind: String, CaseIterable { case partition, heal, kill, leave, restart, pause }
+    enum Kind: String, CaseIterable {
+        case partition, heal, kill, leave, restart, pause, link
+        case powerCut = "power-cut"
+
+        var stopsNode: Bool { self == .kill || self == .leave || self == .powerCut }
+    }
+
+    /// The conditions that a `link` fault puts over those of some directions.
+    struct LinkChange: Sendable {
+        let pairs: Set<NodePair>
+        let members: [(key: String, value: JSON5)]
+    }
 
     var id: String?
     let kind: Kind
@@ -14,16 +25,28 @@ struct Fault: Sendable {
     var node: Int?
     /// The blocked directions of a partition; if there are none, it isolates `node`.
     var cuts: [NodePair] = []
+    var change: LinkChange?
 
     /// Returns the directions that a partition blocks, given the node that it selected.
     func blocked(isolating node: Int, nodeCount: Int) -> [NodePair] {
-        cuts.isEmpty ? NodePair.all(from: [node], to: Array(0..<nodeCount), both: true) : cuts
+        cuts.isEmpty && kind != .link
+            ? NodePair.all(from: [node], to: Array(0..<nodeCount), both: true) : cuts
     }
 }
 
 /// The faults of an experiment, in order of their start.
 struct Timeline: Sendable {
     static let limit: Int = 1000
+    private static let linkFaultLimit: Int = 100
+    /// The keys that each kind takes besides `at`, `fault` and `id`.
+    private static let ownKeys: KeyValuePairs<Fault.Kind, [String]> = [
+        .kill: ["node", "restart"], .leave: ["node", "restart"], .powerCut: ["node", "restart"],
+        .restart: ["node"], .pause: ["node", "for"], .partition: ["for", "shape", "groups"],
+        .link: ["for", "between", "from", "to"] + LinkSettings.keys,
+    ]
+    private static let allKeys: [String] = ownKeys.flatMap(\.value).reduce(into: []) {
+        if !$0.contains($1) { $0.append($1) }
+    }
 
     private(set) var faults: [Fault] = []
     /// The requested faults that do not fit into the run, which makes it invalid.
@@ -32,21 +55,34 @@ struct Timeline: Sendable {
     init(_ list: JSON5?, nodes: NodeNames, duration: Double) throws(FileError) {
         var entries: [(fault: Fault, place: JSON5)] = []
         for item in try list?.list(limit: Self.limit) ?? [] {
-            let fault: Fault = try Self.read(item, nodes: nodes)
+            let group: [Fault] = try Self.read(item, nodes: nodes)
+            let fault: Fault = group[0]
             guard fault.start <= duration else {
                 throw item.error("this is after the end of the run")
             }
             guard fault.id == nil || !entries.contains(where: { $0.fault.id == fault.id }) else {
                 throw item.error("two faults have the id '\(fault.id ?? "")'")
             }
-            entries.append((fault, item))
+            entries += group.map { ($0, item) }
+            guard entries.count <= Self.limit,
+                fault.kind != .link
+                    || entries.count(where: { $0.fault.kind == .link }) <= Self.linkFaultLimit
+            else {
+                throw item.error(
+                    "a timeline has at most \(Self.limit) faults, \(Self.linkFaultLimit) of them on links"
+                )
+            }
         }
         for (fault, place) in entries.sorted(by: { $0.fault.start < $1.fault.start }) {
             try add(fault, at: place)
         }
-        for (fault, place) in entries where fault.kind == .pause {
-            guard min(fault.end ?? 0, duration) <= fault.start else { continue }
-            omissions.append(place.error("a pause lasts no time within the run"))
+        for (fault, place) in entries where fault.kind == .pause || fault.kind == .link {
+            guard min(fault.end ?? duration, duration) <= fault.start else { continue }
+            omissions.append(
+                place.error(
+                    "a \(fault.kind == .link ? "link fault" : "pause") lasts no time within the run"
+                )
+            )
         }
     }
 
@@ -97,7 +133,7 @@ struct Timeline: Sendable {
             let other: Fault = faults[$0]
             guard other.end ?? .infinity > fault.start else { return false }
             if fault.kind == .heal { return other.kind == .partition }
-            return fault.kind == .restart && [.kill, .leave].contains(other.kind)
+            return fault.kind == .restart && other.kind.stopsNode
                 && other.node == fault.node
         }
         for index in ended { faults[index].end = fault.start }
@@ -112,38 +148,52 @@ struct Timeline: Sendable {
         faults.append(fault)
     }
 
-    private static func read(_ item: JSON5, nodes: NodeNames) throws(FileError) -> Fault {
-        let fields: Fields = try Fields(
-            item,
-            keys: ["at", "fault", "id", "node", "for", "restart", "shape", "groups"]
-        )
+    /// Returns one fault, or one for each node of a power cut.
+    private static func read(_ item: JSON5, nodes: NodeNames) throws(FileError) -> [Fault] {
+        let fields: Fields = try Fields(item, keys: ["at", "fault", "id"] + allKeys)
         var fault: Fault = try Fault(
             id: fields["id"]?.text(),
             kind: fields.require("fault").choice("fault"),
             start: fields.require("at").seconds()
         )
-        let foreign: [String] =
-            switch fault.kind {
-            case .partition: ["node", "restart"]
-            case .heal: ["node", "for", "restart", "shape", "groups"]
-            case .kill, .leave: ["for", "shape", "groups"]
-            case .restart: ["for", "restart", "shape", "groups"]
-            case .pause: ["restart", "shape", "groups"]
-            }
-        try fields.reject(foreign, for: "'\(fault.kind)'")
+        let own: [String] = ownKeys.first { $0.key == fault.kind }?.value ?? []
+        try fields.reject(allKeys.filter { !own.contains($0) }, for: "'\(fault.kind.rawValue)'")
         if fault.kind == .pause { _ = try fields.require("for") }
         let length: Double? = try (fields["for"] ?? fields["restart"])?.seconds()
         fault.end =
             [.heal, .restart].contains(fault.kind) ? fault.start : length.map { fault.start + $0 }
         if fault.kind == .partition {
             try readShape(fields, into: &fault, nodes: nodes)
+        } else if fault.kind == .link {
+            try readChange(fields, at: item, into: &fault, nodes: nodes)
+        } else if fault.kind == .powerCut, (try? fields["node"]?.text()) != "leader" {
+            return try nodes.select(fields["node"]).map {
+                Fault(id: fault.id, kind: .powerCut, start: fault.start, end: fault.end, node: $0)
+            }
         } else if fault.kind != .heal {
             let place: JSON5 = try fields.require("node")
             if try place.text() != "leader" {
                 fault.node = try nodes.node(place.text(), at: place, or: ["leader"])
             }
         }
-        return fault
+        return [fault]
+    }
+
+    private static func readChange(
+        _ fields: Fields,
+        at item: JSON5,
+        into fault: inout Fault,
+        nodes: NodeNames
+    ) throws(FileError) {
+        let pairs: [NodePair] = try nodes.pairs(of: fields, at: item)
+        let members: [(key: String, value: JSON5)] = fields.members.filter {
+            LinkSettings.keys.contains($0.key)
+        }
+        guard !members.isEmpty else {
+            throw item.error("a link fault needs a condition, such as loss: \"30%\"")
+        }
+        fault.change = Fault.LinkChange(pairs: Set(pairs), members: members)
+        if try fields["down"]?.flag() == true { fault.cuts = pairs }
     }
 
     private static func readShape(

@@ -3,7 +3,7 @@ import MeshWire
 
 /// Traffic that some nodes generate during a run; times are in seconds since its start.
 struct Workload: Codable, Sendable {
-    enum Kind: String, CaseIterable, Codable { case echo, stream, bulk, state, churn }
+    enum Kind: String, CaseIterable, Codable { case echo, stream, bulk, state, churn, program }
     enum Lane: String, CaseIterable, Codable { case reliable, fast }
 
     static let keys: [String] =
@@ -14,6 +14,7 @@ struct Workload: Codable, Sendable {
     private static let specificKeys: KeyValuePairs<Kind, [String]> = [
         .echo: ["to", "rate", "size", "lane"], .stream: ["to", "rate", "size", "lane"],
         .bulk: ["to", "bytes"], .state: ["rate", "size", "keys"], .churn: ["every", "down", "by"],
+        .program: ["command"],
     ]
 
     let kind: Kind
@@ -44,7 +45,7 @@ struct Workload: Codable, Sendable {
             Self.keys.dropFirst(4).filter { !own.contains($0) },
             for: "a \(kind) workload"
         )
-        if kind == .state || kind == .churn { senders = receivers }
+        if [.state, .churn, .program].contains(kind) { senders = receivers }
         if let from = fields["from"] { senders = try nodes.select(from) }
         if let to = fields["to"] {
             receivers = try nodes.select(to)
@@ -73,7 +74,7 @@ struct Workload: Codable, Sendable {
         switch kind {
         case .echo: "\(lane.rawValue).rtt"
         case .stream: lane == .reliable ? "reliable.latency" : "fast.age"
-        case .bulk, .state, .churn: nil
+        case .bulk, .state, .churn, .program: nil
         }
     }
 

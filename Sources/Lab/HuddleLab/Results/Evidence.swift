@@ -99,7 +99,11 @@ package struct Check: Codable, Sendable {
     package let observed: String
     /// How many observations the outcome rests on; older results do not say.
     package let observations: Int?
+    /// The last lines of a program that failed.
+    package var output: [String]?
+}
 
+extension Check {
     init(_ expectation: Expectation, evidence: Evidence) {
         self.expectation = expectation.text
         passed = Self.passes(

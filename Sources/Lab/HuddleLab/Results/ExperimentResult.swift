@@ -29,27 +29,36 @@ struct Run: Sendable {
     let result: RunResult
     let samples: [Sample]
     let history: RoomHistory
+    let schedule: LinkSchedule
 
     init(_ records: [Record], of experiment: Experiment, cell: Experiment.Cell, seed: UInt64) {
         let history: RoomHistory = RoomHistory(records, of: experiment)
+        let programs: ProgramResults = ProgramResults(records, of: experiment)
         let samples: [Sample] =
-            (history.samples + MessageSamples(records, of: experiment, history: history).samples
+            (history.samples + programs.samples
+            + MessageSamples(records, of: experiment, history: history).samples
             + WriteSamples(records, of: experiment, history: history).samples)
             .sorted { $0.time < $1.time }
-        (self.history, self.samples) = (history, samples)
-        let (links, blocked) = LinkResult.all(records, cell: cell, names: experiment.nodes.all)
+        (self.history, self.samples, schedule) = (history, samples, cell.links)
+        let (links, blocked) = LinkResult.all(
+            records,
+            schedule: cell.links,
+            names: experiment.nodes.all
+        )
         let problems: [String] =
             links.compactMap(\.problem) + history.problems
             + experiment.timeline.omissions.map(\.message)
-        let checks: [Check] = experiment.expectations.map { expectation in
-            let evidence: Evidence = Evidence(
-                for: expectation,
-                in: samples,
-                observedUntil: history.observedUntil,
-                duration: experiment.duration
-            )
-            return Check(expectation, evidence: evidence)
-        }
+        let checks: [Check] =
+            programs.checks
+            + experiment.expectations.map { expectation in
+                let evidence: Evidence = Evidence(
+                    for: expectation,
+                    in: samples,
+                    observedUntil: history.observedUntil,
+                    duration: experiment.duration
+                )
+                return Check(expectation, evidence: evidence)
+            }
         result = RunResult(
             parameters: cell.parameters
                 + (experiment.repeats > 1 ? [Parameter(key: "seed", value: "\(seed)")] : []),
@@ -66,7 +75,10 @@ struct Run: Sendable {
     private static func summarize(_ samples: [Sample], from warmup: Double) -> [String: Double] {
         let groups: [String: [Sample]] = Dictionary(grouping: samples, by: \.metric)
         var figures: [String: Double] = [:]
-        for metric in Metric.all {
+        let custom: [Metric] = groups.keys.filter { $0.hasPrefix("program.") }.compactMap(
+            Metric.named
+        )
+        for metric in Metric.all + custom {
             let own: [Sample] = groups[metric.name, default: []].filter { $0.time >= warmup }
             let values: [Double] = own.map(\.value).sorted()
             let unfinished: Int = own.count(where: \.isUnfinished)
@@ -88,7 +100,10 @@ struct Run: Sendable {
                 }
             }
         }
-        return figures.mapValues { ($0 * 1000).rounded() / 1000 }
+        for (key, value) in figures where !key.hasPrefix("program.") {
+            figures[key] = (value * 1000).rounded() / 1000
+        }
+        return figures
     }
 }
 
@@ -113,6 +128,8 @@ package struct ExperimentResult: Sendable {
     package init(
         running experiment: Experiment,
         hosts: RemoteHosts?,
+        directory: RunDirectory? = nil,
+        capturesPackets: Bool = false,
         replay: String,
         progress: @escaping @Sendable (Int, Double) -> Void
     ) async throws(Failure) {
@@ -120,8 +137,21 @@ package struct ExperimentResult: Sendable {
         for number in 0..<experiment.runCount {
             let cell: Experiment.Cell = experiment.cells[number / experiment.repeats]
             let seed: UInt64 = experiment.seed &+ UInt64(number % experiment.repeats)
+            let files: RunFiles? = directory.map {
+                RunFiles(
+                    folder: $0.path + (experiment.runCount > 1 ? "/run-\(number + 1)" : ""),
+                    names: experiment.nodes.all,
+                    capturesPackets: capturesPackets
+                )
+            }
             let perform: @Sendable (any Backend) async -> Result<[Record], Failure> = { backend in
-                var runner: Runner = Runner(experiment, cell: cell, seed: seed, backend: backend) {
+                var runner: Runner = Runner(
+                    experiment,
+                    cell: cell,
+                    seed: seed,
+                    backend: backend,
+                    files: files
+                ) {
                     progress(number, $0)
                 }
                 return await runner.run()
@@ -135,6 +165,7 @@ package struct ExperimentResult: Sendable {
             } else {
                 outcome = await perform(ProcessBackend(hosts: hosts))
             }
+            try files?.close()
             runs.append(Run(try outcome.get(), of: experiment, cell: cell, seed: seed))
         }
         let verdicts: [Verdict] = runs.map(\.result.verdict)

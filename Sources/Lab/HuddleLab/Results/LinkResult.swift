@@ -24,8 +24,8 @@ package struct LinkResult: Codable, Sendable {
             abs(realizedLossPercent - requestedLossPercent) / (lossIntervalPercent / 1.96)
         // The normal approximation needs a number of losses.
         guard Double(packets) * requestedLossPercent >= 5000, sigmas > 5,
-            !conditions.contains("down"),
-            !conditions.contains("mtu")
+            case let settings = ConditionsParser.removingTrace(from: conditions).rest,
+            !settings.contains("down"), !settings.contains("mtu")
         else { return nil }
         return
             "the loss on \(links) was \(decimals(realizedLossPercent, 2)) %, far from the request"
@@ -34,10 +34,10 @@ package struct LinkResult: Codable, Sendable {
     /// Returns the results, and the number of packets that partitions dropped.
     static func all(
         _ records: [Record],
-        cell: Experiment.Cell,
+        schedule: LinkSchedule,
         names: [String]
     ) -> (links: [LinkResult], blocked: UInt64) {
-        var reports: [[[LinkTotals]]] = names.map { _ in [] }
+        var reports: [[[[String: LinkTotals]]]] = names.map { _ in [] }
         var blocked: UInt64 = 0
         for record in records {
             guard case .links(let totals, let dropped) = record.event else { continue }
@@ -45,16 +45,21 @@ package struct LinkResult: Codable, Sendable {
             blocked &+= dropped
         }
         let pairs: [NodePair] = NodePair.all(from: Array(names.indices), to: Array(names.indices))
-        let groups: [String: [NodePair]] = Dictionary(grouping: pairs) { cell.texts[$0] ?? "" }
+        var groups: [String: [NodePair]] = [:]
+        for pair in pairs {
+            for text in Set(schedule.phases[pair]?.map(\.text) ?? []) {
+                groups[text, default: []].append(pair)
+            }
+        }
         let links: [LinkResult] = groups.map { text, pairs in
             let label: String =
                 pairs.count > 2
                 ? "\(pairs.count) links"
                 : pairs.map { "\(names[$0.from]) → \(names[$0.to])" }.joined(separator: ", ")
             let totals: LinkTotals = pairs.flatMap { pair in
-                reports[pair.to].map { $0[pair.from] }
+                reports[pair.to].compactMap { $0[pair.from][text] }
             }.reduce(LinkTotals(), +)
-            return LinkResult(label, text, cell.links[pairs[0]] ?? LinkConditions(), totals)
+            return LinkResult(label, text, schedule.conditions[text] ?? LinkConditions(), totals)
         }
         return (
             links.sorted { $0.conditions < $1.conditions },

@@ -12,14 +12,24 @@ struct Plot {
         private let extent: (start: Double, end: Double)
         private let range: (low: Double, high: Double)
 
-        init(linearTo limit: Double, isExact: Bool = false, from start: Double, to end: Double) {
-            let high: Double = limit > 0 ? limit : 1
-            let decade: Double = pow(10, log10(high / 6).rounded(.down))
-            let step: Double = [1, 2, 5, 10].map { $0 * decade }.first { high / $0 <= 6 } ?? decade
-            let count: Int = Int((high / step).rounded(isExact ? .down : .up))
-            ticks = (0...count).map { Double($0) * step }
+        init(
+            linearTo limit: Double,
+            lowest: Double = 0,
+            isExact: Bool = false,
+            from start: Double,
+            to end: Double
+        ) {
+            let high: Double = limit - lowest > 1e-12 ? limit : lowest + 1
+            let decade: Double = pow(10, log10((high - lowest) / 6).rounded(.down))
+            let step: Double =
+                [1, 2, 5, 10].map { $0 * decade }.first { (high - lowest) / $0 <= 6 } ?? decade
+            let steps: ClosedRange<Int> =
+                Int(
+                    (lowest / step).rounded(.down)
+                )...Int((high / step).rounded(isExact ? .down : .up))
+            ticks = steps.map { Double($0) * step }
             (isLogarithmic, extent, range) = (
-                false, (start, end), (0, max(high, Double(count) * step))
+                false, (start, end), (ticks[0], max(high, Double(steps.upperBound) * step))
             )
         }
 
@@ -55,6 +65,8 @@ struct Plot {
     /// The length of the run if the x axis is time; otherwise it is latency, on a logarithmic scale.
     var duration: Double?
     var faults: [RoomHistory.Interval] = []
+    /// For each series, the outline of an area that is shaded behind it.
+    var areas: [[Point]] = []
 
     var html: String {
         let points: [Point] = series.flatMap(\.points)
@@ -62,7 +74,13 @@ struct Plot {
         let x: Axis =
             duration.map { Axis(linearTo: $0, isExact: true, from: Self.left, to: Self.right) }
             ?? Axis(logarithmic: points.map(\.x), from: Self.left, to: Self.right)
-        let y: Axis = Axis(linearTo: points.map(\.y).max() ?? 1, from: Self.bottom, to: Self.top)
+        let heights: [Double] = (points + areas.joined()).map(\.y).filter(\.isFinite) + [0]
+        let y: Axis = Axis(
+            linearTo: heights.max() ?? 0,
+            lowest: heights.min() ?? 0,
+            from: Self.bottom,
+            to: Self.top
+        )
         var body: String = Self.frame(
             x,
             label: duration == nil ? "Latency (ms)" : "Time (s)",
@@ -75,15 +93,19 @@ struct Plot {
                 + Self.text(Self.number(tick), Self.left - 6, y.position(tick) + 4, anchor: "end")
         }
         body += "<g transform=\"translate(16 132) rotate(-90)\">\(Self.text(yLabel, 0, 0))</g>"
+        for (index, outline) in areas.enumerated() where !outline.isEmpty {
+            body +=
+                "<path class=\"area c\(index % Self.colorCount)\" d=\"\(path(outline, x, y))Z\"/>"
+        }
         for (index, (_, points)) in series.enumerated() {
             body += "<path class=\"line c\(index % Self.colorCount)\" d=\"\(path(points, x, y))\"/>"
         }
         return Self.figure(title, body, height: Self.bottom + 42, legend: series.map(\.name))
     }
 
-    /// Leaves a gap at each negative value; a lone point shows as a dot.
+    /// Leaves a gap at each NaN; a lone point shows as a dot.
     private func path(_ points: [Point], _ x: Axis, _ y: Axis) -> String {
-        points.split { $0.y < 0 }.map { run in
+        points.split { $0.y.isNaN }.map { run in
             "M"
                 + run.map { "\(decimals(x.position($0.x), 1)) \(decimals(y.position($0.y), 1))" }
                 .joined(separator: "L")
@@ -155,7 +177,6 @@ struct Plot {
     }
 
     private static func number(_ value: Double) -> String {
-        let text: String = "\((value * 1e4).rounded() / 1e4)"
-        return text.hasSuffix(".0") ? String(text.dropLast(2)) : text
+        String(format: "%g", value)
     }
 }

@@ -45,7 +45,11 @@ struct Report {
             return Plot(title: title + subset, yLabel: "Samples at or below (%)", series: series)
                 .html
         }
-        return "<h2>Matrix</h2>\n<div class=\"maps\">\(Self.heatMaps.map(heatMap).joined())</div>\n"
+        let custom: [String] = Set(result.summary.runs.flatMap(\.metrics.keys)).filter {
+            $0.hasPrefix("program.") && $0.hasSuffix(".p99")
+        }.sorted()
+        return
+            "<h2>Matrix</h2>\n<div class=\"maps\">\((Self.heatMaps + custom).map(heatMap).joined())</div>\n"
             + distributions.joined() + "<h2>Runs</h2>\n"
     }
 
@@ -85,7 +89,11 @@ struct Report {
                 outcome.expectations.map {
                     [$0.passed ? "✓ passed" : "✕ failed", $0.expectation, $0.observed, $0.support]
                 }
-            ) + RunPlots(run: run, experiment: result.experiment).html + Self.faults(outcome)
+            )
+            + outcome.expectations.compactMap(\.output).map {
+                "<pre>\($0.map(\.escaped).joined(separator: "\n"))</pre>\n"
+            }.joined()
+            + RunPlots(run: run, experiment: result.experiment).html + Self.faults(outcome)
             + Self.table(
                 "Metrics",
                 ["Metric", "Value"],
@@ -146,6 +154,7 @@ struct Report {
         .legend span{display:inline-block;margin-right:1em}
         .legend i{display:inline-block;width:1.2em;height:.5em;margin-right:.4em;background:var(--c)}
         .grid{stroke:var(--rule)}.fault{fill:#e8590c;opacity:.16}.bar{fill:var(--c)}
+        .area{fill:var(--c);opacity:.18}
         .line{fill:none;stroke:var(--c);stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
         .c0{--c:#1f83c9}.c1{--c:#e69f00}.c2{--c:#009e73}.c3{--c:#cc79a7}
         .c4{--c:#d55e00}.c5{--c:#6fc3f0}.c6{--c:#8b8b8b}.c7{--c:#8f6be0}

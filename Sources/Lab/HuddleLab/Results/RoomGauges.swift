@@ -25,9 +25,10 @@ struct RoomGauges: Sendable {
 
     mutating func begin(_ fault: Fault, index: Int, node: Int, nodeCount: Int) {
         switch fault.kind {
-        case .partition: cuts[index] = Set(fault.blocked(isolating: node, nodeCount: nodeCount))
+        case .partition, .link:
+            cuts[index] = Set(fault.blocked(isolating: node, nodeCount: nodeCount))
         case .pause: pauses[index] = node
-        case .kill, .leave:
+        case .kill, .leave, .powerCut:
             running.remove(node)
             views[node] = nil
             pauses = pauses.filter { $1 != node }
@@ -39,7 +40,7 @@ struct RoomGauges: Sendable {
 
     mutating func end(_ fault: Fault, index: Int, node: Int) {
         (cuts[index], pauses[index]) = (nil, nil)
-        if fault.kind == .kill || fault.kind == .leave { running.insert(node) }
+        if fault.kind.stopsNode { running.insert(node) }
         update(at: fault.end ?? time)
     }
 

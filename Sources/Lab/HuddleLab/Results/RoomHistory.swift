@@ -86,7 +86,7 @@ struct RoomHistory: Sendable {
     var problems: [String] {
         experiment.timeline.faults.enumerated().compactMap { index, fault in
             guard ![.heal, .restart].contains(fault.kind) else { return nil }
-            let subject: String = "the \(fault.kind) at \(significant(fault.start)) s"
+            let subject: String = "the \(fault.kind.rawValue) at \(significant(fault.start)) s"
             guard faults[index] != nil else {
                 return "\(subject) found \(fault.node == nil ? "no leader" : "its node down")"
             }
@@ -167,7 +167,8 @@ struct RoomHistory: Sendable {
 
     private mutating func begin(_ index: Int, _ record: Record) {
         let fault: Fault = experiment.timeline.faults[index]
-        let subject: String = fault.cuts.isEmpty ? " \(experiment.nodes.all[record.node])" : ""
+        let subject: String =
+            fault.cuts.isEmpty && fault.kind != .link ? " \(experiment.nodes.all[record.node])" : ""
         let verb: String =
             fault.kind == .partition && fault.cuts.isEmpty ? "isolate" : fault.kind.rawValue
         faults[index] = Interval(
@@ -179,7 +180,7 @@ struct RoomHistory: Sendable {
         note("fault-start", verb + subject, record)
         let followers: Set<Int> = gauges.followers(of: record.node)
         gauges.begin(fault, index: index, node: record.node, nodeCount: experiment.nodeCount)
-        guard fault.kind == .kill || fault.kind == .leave else { return }
+        guard fault.kind.stopsNode else { return }
         // A leader that was alone leaves nobody to take over, unless it was the last node.
         if followers.contains(record.node), followers.count > 1 || !gauges.hasRunningNode {
             failovers.append(
@@ -200,7 +201,7 @@ struct RoomHistory: Sendable {
         faults[index]?.end = record.time
         note("fault-end", faults[index]?.label ?? "", record)
         gauges.end(fault, index: index, node: record.node)
-        guard fault.kind == .kill || fault.kind == .leave else { return }
+        guard fault.kind.stopsNode else { return }
         restarts[record.node] = record.time
         observedUntil = experiment.duration
     }

@@ -73,8 +73,10 @@ package struct RunDirectory: Sendable {
                 let ends: String =
                     "\(sample.from.map { names[$0] } ?? ""),\(sample.to.map { names[$0] } ?? "")"
                 let metric: String = sample.metric + (sample.isUnfinished ? ".unfinished" : "")
+                let value: String =
+                    metric.hasPrefix("program.") ? "\(sample.value)" : decimals(sample.value, 3)
                 text +=
-                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(metric),\(decimals(sample.value, 3))\r\n"
+                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(metric),\(value)\r\n"
             }
         }
         return text
@@ -122,7 +124,11 @@ package struct RunDirectory: Sendable {
                     testCase(
                         $0.expectation,
                         "failure",
-                        $0.passed ? nil : "\($0.observed) (\($0.support))"
+                        $0.passed
+                            ? nil
+                            : (["\($0.observed) (\($0.support))"] + ($0.output ?? [])).joined(
+                                separator: " | "
+                            )
                     )
                 }
             let failures: Int = run.expectations.count { !$0.passed }

@@ -22,7 +22,7 @@ struct RunPlots {
             ($0.value, worstLatency(of: $0.key))
         }
         return cumulative.html + overTime("Latency over time", "Maximum per interval (ms)", latency)
-            + overTime("Goodput over time", "Goodput (Mbit/s)", goodput) + leaders
+            + goodput + programs + leaders
     }
 
     /// Returns about 100 points of the cumulative distribution.
@@ -46,7 +46,7 @@ struct RunPlots {
         _ series: [(name: String, points: [Plot.Point])]
     ) -> String {
         let present: [(name: String, points: [Plot.Point])] = series.filter {
-            $0.points.contains { $0.y >= 0 }
+            $0.points.contains { !$0.y.isNaN }
         }
         return Plot(
             title: title,
@@ -64,11 +64,13 @@ struct RunPlots {
         _ statistic: Statistic
     ) -> [Plot.Point] {
         let width: Double = max(experiment.duration / 100, shortest)
-        let groups: [Int: [Sample]] = Dictionary(grouping: samples) { Int($0.time / width + 1e-6) }
+        let groups: [Int: [Sample]] = Dictionary(grouping: samples) {
+            Int(min($0.time, experiment.duration) / width + 1e-6)
+        }
         return (0...Int(experiment.duration / width)).map { index in
             (
                 (Double(index) + 0.5) * width,
-                statistic.value(ofSorted: groups[index, default: []].map(\.value).sorted()) ?? -1
+                statistic.value(ofSorted: groups[index, default: []].map(\.value).sorted()) ?? .nan
             )
         }
     }
@@ -79,19 +81,65 @@ struct RunPlots {
         return intervals(run.samples.filter { $0.metric == metric }, atLeast: 1 / slowest, .max)
     }
 
-    private var goodput: [(name: String, points: [Plot.Point])] {
+    private var goodput: String {
         let names: [String] = experiment.nodes.all
-        let streams: [String: [Sample]] = Dictionary(
-            grouping: run.samples.filter { $0.metric == "bulk.goodput" }
-        ) {
-            "\(names[$0.from ?? 0]) → \(names[$0.to ?? 0])"
-        }
-        return streams.sorted { $0.key < $1.key }.prefix(Plot.colorCount).map { name, samples in
+        let streams: [(key: NodePair, value: [Sample])] = Array(
+            Dictionary(grouping: run.samples.filter { $0.metric == "bulk.goodput" }) {
+                NodePair(from: $0.from ?? 0, to: $0.to ?? 0)
+            }
+            .sorted { ($0.key.from, $0.key.to) < ($1.key.from, $1.key.to) }.prefix(Plot.colorCount)
+        )
+        let series: [(name: String, points: [Plot.Point])] = streams.map { pair, samples in
             let points: [Plot.Point] =
                 samples.count <= 100
                 ? samples.map { ($0.time, $0.value) } : intervals(samples, atLeast: 2, .mean)
-            return (name, points.map { ($0.x, $0.y / 1e6) })
+            return ("\(names[pair.from]) → \(names[pair.to])", points.map { ($0.x, $0.y / 1e6) })
         }
+        let areas: [[Plot.Point]] = streams.map { capacity(of: $0.key) }
+        return Plot(
+            title: "Goodput over time"
+                + (areas.allSatisfy(\.isEmpty) ? "" : " (shaded: link capacity)"),
+            yLabel: "Goodput (Mbit/s)",
+            series: series,
+            duration: experiment.duration,
+            faults: faults,
+            areas: areas
+        ).html
+    }
+
+    /// Returns the outline of a link's capacity in Mbit/s, or nothing if it never has a limit.
+    private func capacity(of pair: NodePair) -> [Plot.Point] {
+        let width: Double = max(experiment.duration / 200, 0.25)
+        let steps: [Plot.Point] = stride(from: 0, to: experiment.duration, by: width).flatMap {
+            start -> [Plot.Point] in
+            let rate: Double = run.schedule.capacity(of: pair, during: start..<start + width) / 1e6
+            return [(start, rate), (start + width, rate)]
+        }
+        return steps.contains { $0.y.isFinite && $0.y > 0 }
+            ? [(0, 0)] + steps + [(experiment.duration, 0)] : []
+    }
+
+    /// Draws each metric of the programs, with a line for each node.
+    private var programs: String {
+        let metrics: [String: [Sample]] = Dictionary(
+            grouping: run.samples.filter { $0.metric.hasPrefix("program.") },
+            by: \.metric
+        )
+        return metrics.sorted { $0.key < $1.key }.map { name, samples in
+            let nodes: [Int: [Sample]] = Dictionary(grouping: samples) { $0.from ?? 0 }
+            let series: [(name: String, points: [Plot.Point])] = nodes.sorted { $0.key < $1.key }
+                .prefix(Plot.colorCount).map { node, own in
+                    (
+                        experiment.nodes.all[node],
+                        intervals(
+                            own,
+                            atLeast: min(2 * experiment.duration / Double(own.count), 1),
+                            .mean
+                        )
+                    )
+                }
+            return overTime("\(name) over time", "Mean per interval", series)
+        }.joined()
     }
 
     /// Draws a row for each node, colored by the leader that it follows.

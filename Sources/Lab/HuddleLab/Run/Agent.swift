@@ -13,6 +13,8 @@ actor Agent {
     private let node: Node
     private nonisolated let loop: EventLoop
     private let output: @Sendable (Record) -> Void
+    private let programs: ProgramSet
+    private var links: IncomingLinks
     private var clock: RunClock
     private var addresses: [FaultPeer] = []
     private var identities: [NodeID] = []
@@ -33,9 +35,11 @@ actor Agent {
         _ plan: AgentPlan,
         node: Node,
         address: SocketAddress,
+        programs: ProgramSet = ProgramSet(),
         output: @escaping @Sendable (Record) -> Void
     ) {
         (self.plan, self.node, self.output) = (plan, node, output)
+        (self.programs, links) = (programs, IncomingLinks(plan))
         loop = node.loop
         clock = RunClock(loop: node.loop)
         let contact: AgentContact = AgentContact(
@@ -45,12 +49,28 @@ actor Agent {
         output(Record(node: plan.index, time: -1, event: .ready(contact)))
     }
 
-    /// The configuration of a node that has no files and meets only the nodes of its run.
-    static func configuration(for plan: AgentPlan) -> NodeConfiguration {
-        var places: Places = Places(below: "")
+    /// The configuration of a node that meets only the nodes of its run.
+    static func configuration(
+        for plan: AgentPlan,
+        output: @escaping @Sendable (Record) -> Void
+    ) -> NodeConfiguration {
+        var places: Places = Places(below: plan.home ?? "")
         places.cache = ""
         var configuration: NodeConfiguration = NodeConfiguration(name: plan.name, places: places)
-        (configuration.isEphemeral, configuration.isDiscovering) = (true, false)
+        (configuration.isEphemeral, configuration.isDiscovering) = (!plan.isDurable, false)
+        configuration.releasesUnreadChannels = !plan.programs.isEmpty
+        if plan.capturesPackets {
+            configuration.capture = { [index = plan.index] in
+                let packet: PacketRecord = PacketRecord(
+                    nanoseconds: $0.time.nanoseconds,
+                    peer: $0.peer.description,
+                    isOutgoing: $0.isOutgoing,
+                    verdict: $0.verdict,
+                    bytes: Data($0.bytes)
+                )
+                output(Record(node: index, time: -1, event: .packet(packet)))
+            }
+        }
         // The fault rules match one address of each node.
         configuration.advertisesAddresses = false
         (configuration.identitySeed, configuration.port) = (plan.identitySeed, plan.port)
@@ -71,14 +91,17 @@ actor Agent {
             clock.origin = Instant(nanoseconds: origin)
             tasks.append(Task { await reportLinksEachSecond() })
             tasks.append(Task { await watchDrops() })
+            tasks.append(Task { await followLinkSchedule() })
             await startTraffic()
         case .block(let blockages): await block(blockages)
         case .pause(let seconds): blockThread(for: seconds)
         case .leave:
+            programs.kill()
             await reportDrops()
             await stop()
             tasks.append(Task { await node.stop() })
         case .report:
+            while !programs.isFinished { await loop.sleep(for: .milliseconds(10)) }
             await reportDrops()
             await reportLinks()
             await reportState()
@@ -96,22 +119,42 @@ actor Agent {
         output(Record(node: plan.index, time: clock.now, event: event))
     }
 
-    private func blockThread(for seconds: Double) { Thread.sleep(forTimeInterval: seconds) }
+    private func blockThread(for seconds: Double) {
+        programs.setPaused(true)
+        Thread.sleep(forTimeInterval: seconds)
+        programs.setPaused(false)
+    }
+
+    /// Changes the node's fault rules together with `links`, on the thread that both share.
+    private func changeLinks(_ body: @Sendable (inout IncomingLinks, inout FaultRules) -> Void) {
+        links = node.assumeIsolated { [links] node in
+            node.withFaults { rules in
+                var changed: IncomingLinks = links
+                body(&changed, &rules)
+                return changed
+            }
+        }
+    }
+
+    private func followLinkSchedule() async {
+        for time in links.changes {
+            await clock.sleep(until: time)
+            guard !Task.isCancelled else { return }
+            updateLinks(at: max(time, clock.now))
+        }
+    }
+
+    private func updateLinks(at time: Double) {
+        guard let origin = clock.origin, time >= 0 else { return }
+        changeLinks { $0.update(&$1, at: time, origin: origin) }
+    }
 
     private func connect(_ contacts: [AgentContact], ticket: [UInt8]?) async {
         let sockets: [SocketAddress] = contacts.compactMap { SocketAddress($0.address) }
         addresses = sockets.map(FaultPeer.address)
         identities = contacts.compactMap { NodeID($0.identity) }
-        for (index, text) in plan.conditions.enumerated() where index != plan.index {
-            let conditions: LinkConditions =
-                (try? LinkConditions(parsing: text)) ?? LinkConditions()
-            let rule: FaultRule = FaultRule(
-                conditions,
-                peer: addresses[index],
-                direction: .incoming
-            )
-            await node.withFaults { $0.add(rule) }
-        }
+        changeLinks { [addresses] in $0.install(in: &$1, addresses: addresses) }
+        updateLinks(at: clock.now)
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
         tasks.append(Task { await report(updates) })
         let others: [SocketAddress] = sockets.filter { $0 != sockets[plan.index] }
@@ -121,7 +164,10 @@ actor Agent {
     private func enterRoom(ticket: [UInt8]?, addresses: [SocketAddress]) async {
         let policy: PartitionPolicy = plan.requiresMajority ? .majority : .available
         do {
-            if let ticket {
+            if plan.isDurable, plan.incarnation > 0 {
+                session = try await node.resumeRoom(at: addresses)?.shared
+                guard session != nil else { return emit(.failed("its disk has lost the room")) }
+            } else if let ticket {
                 session = try await node.resumeRoom(
                     ticket: ticket,
                     addresses: addresses,
@@ -153,6 +199,18 @@ actor Agent {
             output: output
         )
         await traffic?.start()
+        for (number, program) in plan.programs where clock.now < program.end {
+            tasks.append(Task { await run(program, number: number) })
+        }
+    }
+
+    private func run(_ program: Program, number: Int) async {
+        await clock.sleep(until: program.start)
+        programs.start(number, of: plan) { [output, clock, index = plan.index] in
+            output(Record(node: index, time: clock.now, event: $0))
+        }
+        await clock.sleep(until: program.end)
+        programs.terminate(number)
     }
 
     private func block(_ blockages: [Blockage]) async {
@@ -223,21 +281,9 @@ actor Agent {
 
     private func reportLinks() async {
         let entries: [FaultRules.Entry] = await node.withFaults(\.entries)
-        let totals: [LinkTotals] = addresses.map { address in
-            let counters: LinkCounters? = entries.first {
-                $0.rule.peer == address && !$0.rule.isCut
-            }?.counters
-            guard let counters else { return LinkTotals() }
-            return LinkTotals(
-                packets: counters.submitted,
-                lost: counters.lost,
-                overflowed: counters.overflowed,
-                delivered: counters.delivered,
-                delayMilliseconds: counters.delay.milliseconds
-            )
-        }
+        changeLinks { $0.count($1) }
         let dropped: UInt64 = entries.filter(\.rule.isCut).reduce(blocked) { $0 + $1.counters.cut }
-        emit(.links(totals, blocked: dropped))
+        emit(.links(links.totals, blocked: dropped))
     }
 
     private func reportState() async {

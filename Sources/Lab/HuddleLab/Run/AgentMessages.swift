@@ -1,7 +1,10 @@
+import Foundation
+import HuddleControl
+
 /// What one incarnation of a node is told at its start.
 struct AgentPlan: Codable, Sendable {
     /// Changes whenever runners and agents of different builds cannot work together.
-    static let currentVersion: Int = 2
+    static let currentVersion: Int = 3
 
     var version: Int = Self.currentVersion
     let index: Int
@@ -12,7 +15,18 @@ struct AgentPlan: Codable, Sendable {
     let duration: Double
     let workloads: [Workload]
     /// The conditions of the link from each node; faults are applied on receipt.
-    let conditions: [String]
+    let links: [[LinkPhase]]
+    var traces: [TraceFile]
+    let isDurable: Bool
+    let capturesPackets: Bool
+    /// The programs of this node, by their index in the experiment.
+    let programs: [Int: Program]
+    /// The folder in which they run, if the node's machine has it.
+    let workingFolder: String
+    /// The node's own files, which outlive an incarnation.
+    var home: String?
+    /// Whether the process only provides that folder, and deletes it at the end.
+    var isHomeKeeper: Bool = false
     var incarnation: Int = 0
     /// A restarted node takes its former port, so that the others' rules still match it.
     var port: UInt16 = 0
@@ -70,8 +84,15 @@ struct Record: Codable, Sendable {
         /// A partition has dropped a packet on this node.
         case blocked(fault: Int)
         case wrote(workload: Int, number: Int, key: String, isAcknowledged: Bool)
-        /// The totals of this incarnation for each sender, and the packets that partitions dropped.
-        case links([LinkTotals], blocked: UInt64)
+        /// The totals of this incarnation by sender and conditions, and the packets that partitions dropped.
+        case links([[String: LinkTotals]], blocked: UInt64)
+        case home(path: String)
+        case packet(PacketRecord)
+        case launched(program: Int)
+        /// Whole lines that the node's programs have printed.
+        case output(Data)
+        case sample(metric: String, value: Double)
+        case programFailed(Int, reason: String, lastLines: [String])
         case state(numbers: [String: Int], conflicts: [String], digest: String)
         case failed(String)
         // The runner records the rest.
@@ -82,6 +103,16 @@ struct Record: Codable, Sendable {
     let node: Int
     let time: Double
     let event: Event
+}
+
+/// A captured datagram.
+struct PacketRecord: Codable, Sendable {
+    /// The time on the agent's clock.
+    let nanoseconds: Int64
+    let peer: String
+    let isOutgoing: Bool
+    let verdict: String
+    let bytes: Data
 }
 
 /// What the fault engine did to the packets of one or more links.

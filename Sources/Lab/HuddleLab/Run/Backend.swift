@@ -14,6 +14,8 @@ protocol Backend: Sendable {
         _ plan: AgentPlan,
         output: @escaping @Sendable (Record) -> Void
     ) async throws(Failure) -> any AgentHandle
+    /// Discards the nodes' disks, after all nodes have been killed.
+    func close() async
 }
 
 /// One running incarnation of a node.
@@ -21,29 +23,48 @@ protocol AgentHandle: Sendable {
     func send(_ command: AgentCommand) async
     /// Ends the node as a crash does, and waits until it is gone.
     func kill() async
+    /// Ends the node without waiting, and loses what its disk has not synced; ``kill()`` may follow.
+    func cutPower() async
 }
 
 /// Runs all nodes in this process, in virtual time.
-struct SimulatedBackend: Backend {
-    private struct Handle: AgentHandle {
-        let agent: Agent
-        let host: SimulatedHost
+final class SimulatedBackend: Backend {
+    private final class Handle: AgentHandle {
+        private let agent: Agent
+        private let host: SimulatedHost
+        private let disk: MemoryDisk?
+        private let isHalted: Atomic<Bool> = Atomic(false)
+
+        init(agent: Agent, host: SimulatedHost, disk: MemoryDisk?) {
+            (self.agent, self.host, self.disk) = (agent, host, disk)
+        }
 
         func send(_ command: AgentCommand) async {
             guard case .pause(let seconds) = command else {
-                return await host.perform { await agent.handle(command) }
+                return await host.perform { [agent] in await agent.handle(command) }
             }
             host.pause(for: .nanoseconds(Int64(seconds * 1e9)))
         }
 
-        func kill() async {
+        func kill() async { await halt(losingWrites: false) }
+
+        func cutPower() async { await halt(losingWrites: true) }
+
+        private func halt(losingWrites: Bool) async {
+            guard !isHalted.exchange(true, ordering: .relaxed) else { return }
             host.unplug()
             await agent.stop()
             await host.node.crash()
+            disk?.settle(losingWrites: losingWrites)
         }
     }
 
-    let simulation: Simulation
+    private let simulation: Simulation
+    private let disks: Mutex<[Int: MemoryDisk]> = Mutex([:])
+
+    init(simulation: Simulation) { self.simulation = simulation }
+
+    func close() { disks.withLock { $0 = [:] } }
 
     var now: Instant { .zero + simulation.elapsed }
 
@@ -61,16 +82,24 @@ struct SimulatedBackend: Backend {
         _ plan: AgentPlan,
         output: @escaping @Sendable (Record) -> Void
     ) async throws(Failure) -> any AgentHandle {
+        let disk: MemoryDisk? = disks.withLock {
+            if plan.isDurable, $0[plan.index] == nil {
+                $0[plan.index] = MemoryDisk(isDurable: true)
+            }
+            return $0[plan.index]
+        }
         do {
             let host: SimulatedHost = try await SimulatedHost(
-                Agent.configuration(for: plan),
+                Agent.configuration(for: plan, output: output),
                 index: plan.index,
                 incarnation: plan.incarnation,
+                disk: disk,
                 in: simulation
             )
             return Handle(
                 agent: Agent(plan, node: host.node, address: host.address, output: output),
-                host: host
+                host: host,
+                disk: disk
             )
         } catch {
             throw Failure("lab", "cannot start \(plan.name): \(error)")

@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
 import Huddle
-package import HuddleConsole
+import HuddleConsole
 import MeshNet
 import MeshWire
 import Synchronization
@@ -31,8 +31,12 @@ package struct RemoteHosts: Sendable {
 /// Runs each node as `huddle lab agent`, here or through `ssh`, and talks to it in JSON lines.
 ///
 /// An agent exits when its input closes, so none outlives the runner.
-struct ProcessBackend: Backend {
-    let hosts: RemoteHosts?
+final class ProcessBackend: Backend {
+    private let hosts: RemoteHosts?
+    /// The folders of the nodes that need one, and the processes that will delete them.
+    private let homes: Mutex<[Int: (path: String, keeper: Handle)]> = Mutex([:])
+
+    init(hosts: RemoteHosts?) { self.hosts = hosts }
 
     var now: Instant { SystemClock.now() }
 
@@ -46,8 +50,38 @@ struct ProcessBackend: Backend {
         _ plan: AgentPlan,
         output: @escaping @Sendable (Record) -> Void
     ) async throws(Failure) -> any AgentHandle {
+        var plan: AgentPlan = plan
+        if plan.isDurable || !plan.programs.isEmpty { plan.home = try await home(for: plan) }
+        return try start(plan, output: output)
+    }
+
+    func close() async {
+        for home in homes.withLock({ exchange(&$0, with: [:]) }).values { await home.keeper.kill() }
+    }
+
+    private func home(for plan: AgentPlan) async throws(Failure) -> String {
+        if let known = homes.withLock({ $0[plan.index] }) { return known.path }
+        var request: AgentPlan = plan
+        (request.isHomeKeeper, request.traces) = (true, [])
+        let (events, feed) = AsyncStream<Record.Event>.makeStream()
+        let keeper: Handle = try start(request) { feed.yield($0.event) }
+        var reason: String = "no answer"
+        for await event in events.prefix(1) {
+            if case .failed(let message) = event { reason = message }
+            guard case .home(let path) = event else { break }
+            homes.withLock { $0[plan.index] = (path, keeper) }
+            return path
+        }
+        await keeper.kill()
+        throw Failure("lab", "\(plan.name): \(reason)".printable)
+    }
+
+    private func start(
+        _ plan: AgentPlan,
+        output: @escaping @Sendable (Record) -> Void
+    ) throws(Failure) -> Handle {
         let (input, reports) = try (makePipe(), makePipe())
-        defer { for end in [input.reading, reports.writing] { close(end) } }
+        defer { for end in [input.reading, reports.writing] { Glibc.close(end) } }
         let child: ChildProcess = try ChildProcess.start(
             hosts?.arguments(node: plan.index) ?? ["lab", "agent"],
             program: hosts == nil ? executable : "ssh",
@@ -57,7 +91,7 @@ struct ProcessBackend: Backend {
             errors: .descriptor(reports.writing)
         )
         writeLine(plan, to: input.writing)
-        onThread {
+        onThread { [hosts] in
             var message: String = "no message"
             forEachLine(of: reports.reading) { line in
                 if let record = try? JSONDecoder().decode(Record.self, from: line),
@@ -70,7 +104,7 @@ struct ProcessBackend: Backend {
                     )
                 }
             }
-            close(reports.reading)
+            Glibc.close(reports.reading)
             let place: String = hosts.map { " on \($0.names[plan.index % $0.names.count])" } ?? ""
             output(
                 Record(
@@ -83,95 +117,32 @@ struct ProcessBackend: Backend {
         return Handle(child: child, input: input.writing)
     }
 
-    private struct Handle: AgentHandle {
-        let child: ChildProcess
-        let input: Int32
+    private final class Handle: AgentHandle {
+        private let child: ChildProcess
+        /// `nil` once it is closed.
+        private let input: Mutex<Int32?>
 
-        func send(_ command: AgentCommand) async { writeLine(command, to: input) }
+        init(child: ChildProcess, input: Int32) {
+            self.child = child
+            self.input = Mutex(input)
+        }
+
+        func send(_ command: AgentCommand) {
+            input.withLock { if let descriptor = $0 { writeLine(command, to: descriptor) } }
+        }
+
+        /// The operating system keeps its cache, so the disk loses nothing that the node has written.
+        func cutPower() {
+            input.withLock { if let descriptor = $0.take() { Glibc.close(descriptor) } }
+        }
 
         func kill() async {
-            close(input)
+            cutPower()
             let deadline: Instant = SystemClock.now() + .seconds(5)
             while child.reap() == nil {
                 if SystemClock.now() > deadline { child.signal(SIGKILL) }
                 try? await Task.sleep(for: .milliseconds(2))
             }
         }
-    }
-}
-
-/// The other end of ``ProcessBackend``: `huddle lab agent`.
-package enum AgentProcess {
-    /// Runs one node until standard input closes.
-    package static func run(isRemote: Bool) async throws(Failure) {
-        Signals.release()
-        let (lines, feed) = AsyncStream<Data>.makeStream()
-        onThread {
-            forEachLine(of: 0) { feed.yield($0) }
-            _exit(0)
-        }
-        var input: AsyncStream<Data>.Iterator = lines.makeAsyncIterator()
-        guard let line = await input.next(),
-            let plan = try? JSONDecoder().decode(AgentPlan.self, from: line),
-            plan.version == AgentPlan.currentVersion
-        else {
-            throw Failure(
-                "lab",
-                "the runner is another version of Huddle; install the same one on all hosts"
-            )
-        }
-        // This ends the node even if the runner's machine vanishes without closing the connection.
-        alarm(UInt32(plan.duration) + 300)
-        var configuration: NodeConfiguration = Agent.configuration(for: plan)
-        configuration.reach = isRemote ? .everywhere : .loopback
-        let node: Node
-        do {
-            node = try await Node.start(configuration)
-        } catch {
-            throw Failure("lab", "\(error)")
-        }
-        let agent: Agent = Agent(
-            plan,
-            node: node,
-            address: try address(port: node.port, isRemote: isRemote)
-        ) {
-            writeLine($0, to: 1)
-        }
-        while let line = await input.next() {
-            if let command = try? JSONDecoder().decode(AgentCommand.self, from: line) {
-                await agent.handle(command)
-            }
-        }
-    }
-
-    /// Returns the address at which SSH reached this machine, or the loopback address.
-    private static func address(port: UInt16, isRemote: Bool) throws(Failure) -> SocketAddress {
-        guard isRemote else { return SocketAddress(127, 0, 0, 1, port: port) }
-        guard let host = environment("SSH_CONNECTION")?.split(separator: " ").dropFirst(2).first,
-            let address = SocketAddress(
-                host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-            )
-        else { throw Failure("lab", "SSH_CONNECTION does not name this machine's address") }
-        return address
-    }
-}
-
-private func writeLine(_ message: some Encodable, to descriptor: Int32) {
-    writeAll(((try? JSONEncoder().encode(message)) ?? Data()) + [0x0a], to: descriptor)
-}
-
-/// Calls `body` with each line until the end of the input; it drops lines above 4 MiB.
-private func forEachLine(of descriptor: Int32, _ body: (Data) -> Void) {
-    var partial: [UInt8] = []
-    while let bytes = readSome(descriptor, limit: 1 << 16), !bytes.isEmpty {
-        let pieces: [ArraySlice<UInt8>] = bytes.split(
-            separator: 0x0a,
-            omittingEmptySubsequences: false
-        )
-        for piece in pieces.dropLast() {
-            body(Data(partial + piece))
-            partial = []
-        }
-        partial = partial.count < 4 << 20 ? partial + (pieces.last ?? []) : []
     }
 }

@@ -57,7 +57,8 @@ final class Recorder: Sendable {
                     return state.records[index] = record
                 }
                 state.linkReports[[node, incarnation]] = state.records.count
-            case .dropped, .blocked, .began, .ended: break
+            case .home, .packet, .output: return
+            case .dropped, .blocked, .launched, .sample, .programFailed, .began, .ended: break
             }
             state.records.append(record)
         }

@@ -10,6 +10,7 @@ struct Runner {
     private let backend: any Backend
     private let progress: @Sendable (Double) -> Void
     private let recorder: Recorder
+    private let files: RunFiles?
     private let longestDelay: Duration
     private var plans: [AgentPlan]
     private var agents: [(any AgentHandle)?]
@@ -25,12 +26,13 @@ struct Runner {
         cell: Experiment.Cell,
         seed: UInt64,
         backend: any Backend,
+        files: RunFiles?,
         progress: @escaping @Sendable (Double) -> Void
     ) {
         (self.experiment, self.backend, self.progress) = (experiment, backend, progress)
         let all: Range<Int> = experiment.nodes.all.indices
         recorder = Recorder(nodeCount: all.count)
-        longestDelay = cell.links.values.map { $0.delay + $0.jitter }.max() ?? .zero
+        (self.files, longestDelay) = (files, cell.links.longestDelay)
         (agents, offsets) = (all.map { _ in nil }, all.map { _ in 0 })
         plans = all.map { node in
             var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(node))
@@ -42,7 +44,16 @@ struct Runner {
                 requiresMajority: experiment.requiresMajority,
                 duration: experiment.duration,
                 workloads: experiment.workloads,
-                conditions: all.map { cell.texts[NodePair(from: $0, to: node)] ?? "" }
+                links: all.map { cell.links.phases[NodePair(from: $0, to: node)] ?? [] },
+                traces: experiment.traces.files,
+                isDurable: experiment.isDurable,
+                capturesPackets: files?.capturesPackets == true,
+                programs: Dictionary(
+                    uniqueKeysWithValues: zip(0..., experiment.programs).filter {
+                        $0.1.nodes.contains(node)
+                    }
+                ),
+                workingFolder: experiment.folder
             )
         }
     }
@@ -57,7 +68,10 @@ struct Runner {
         } catch {
             failure = error
         }
+        // A run that never began still has its handshakes to show.
+        if origin == nil { beginCapture(at: backend.now) }
         for node in agents.indices { await kill(node) }
+        await backend.close()
         let records: [Record] = recorder.state.withLock { $0.records }
         return failure.map { .failure($0) } ?? .success(records.sorted { $0.time < $1.time })
     }
@@ -76,14 +90,24 @@ struct Runner {
         ) {
             $0.nodes.allSatisfy(\.hasJoined)
         }
-        origin = backend.now + .milliseconds(200)
+        let begin: Instant = backend.now + .milliseconds(200)
+        origin = begin
+        beginCapture(at: begin)
         for node in agents.indices { await start(node) }
+    }
+
+    private func beginCapture(at time: Instant) {
+        files?.beginCapture(
+            addresses: contacts.compactMap { SocketAddress($0.address) },
+            origins: offsets.map { time.nanoseconds &+ $0 }
+        )
     }
 
     private mutating func launch(_ node: Int) async throws(Failure) {
         let incarnation: Int = plans[node].incarnation
         recorder.state.withLock { $0.nodes[node] = Recorder.Status(incarnation: incarnation) }
-        agents[node] = try await backend.launch(plans[node]) { [recorder, backend] in
+        agents[node] = try await backend.launch(plans[node]) { [recorder, backend, files] in
+            files?.add($0)
             recorder.add($0, incarnation: incarnation, now: backend.now)
         }
         try await wait(for: "\(plans[node].name) to start", within: .seconds(30)) {
@@ -150,9 +174,11 @@ struct Runner {
         let leader: Int? = leaders.max { one, other in
             leaders.count { $0 == one } < leaders.count { $0 == other }
         }
-        // A partition with its own cuts needs no node; any one stands for it in the records.
-        guard let node = fault.node ?? leader ?? (fault.cuts.isEmpty ? nil : 0),
-            fault.kind == .partition || !nodes[node].isDown
+        // A fault of certain links needs no node; any one stands for it in the records.
+        guard
+            let node = fault.node ?? leader
+                ?? (fault.cuts.isEmpty && fault.kind != .link ? nil : 0),
+            fault.kind == .partition || fault.kind == .link || !nodes[node].isDown
         else { return }
         active[index] = (
             node,
@@ -162,6 +188,9 @@ struct Runner {
         switch fault.kind {
         case .partition: await updateCuts()
         case .kill: await kill(node)
+        case .powerCut:
+            recorder.state.withLock { $0.nodes[node].isDown = true }
+            await agents[node]?.cutPower()
         case .leave:
             recorder.state.withLock { $0.nodes[node].isDown = true }
             await agents[node]?.send(.leave)
@@ -169,14 +198,15 @@ struct Runner {
             await agents[node]?.send(
                 .pause(seconds: min(fault.end ?? 0, experiment.duration) - fault.start)
             )
-        case .heal, .restart: break
+        // The nodes change their links by their own clocks.
+        case .link, .heal, .restart: break
         }
     }
 
     private mutating func end(_ index: Int) async throws(Failure) {
         guard let node = active.removeValue(forKey: index)?.node else { return }
         record(.ended(fault: index), node: node)
-        if [.kill, .leave].contains(experiment.timeline.faults[index].kind) {
+        if experiment.timeline.faults[index].kind.stopsNode {
             await kill(node)
             plans[node].incarnation += 1
             try await launch(node)
