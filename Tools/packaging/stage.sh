@@ -16,6 +16,8 @@ stage() {
     # Not share/huddle: below ~/.local that is the private folder of the identity key.
     put doc/huddle/firewall/huddle <Tools/packaging/huddle.ufw
     put doc/huddle/firewall/huddle.xml <Tools/packaging/huddle.firewalld.xml
+    # Below ~/.local, this is Wireshark's personal plugin folder.
+    install -D -m 644 Tools/packaging/huddle.lua "$folder/lib/wireshark/plugins/huddle.lua"
     install -D -m 644 -t "$folder/share/doc/huddle" Sources/API/Huddle/Huddle.docc/*.{md,png}
     # The executable contains the Swift runtime.
     license=$(dirname "$(readlink -f "$(command -v swift)")")/../share/swift/LICENSE.txt
