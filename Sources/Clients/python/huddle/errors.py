@@ -1,0 +1,39 @@
+"""The exceptions of this package."""
+
+from __future__ import annotations
+
+from typing import Any
+
+
+class HuddleError(Exception):
+    """A failed request: `code` is a stable word such as "noRoom", and `hint` says what to try next."""
+
+    def __init__(self, code: str, message: str, hint: str | None = None, details: Any = None) -> None:
+        super().__init__(code, message, hint, details)
+        self.code, self.message, self.hint, self.details = code, message, hint, details
+
+    def __str__(self) -> str:
+        return f"{self.message}; {self.hint}" if self.hint else self.message
+
+
+class Conflict(HuddleError):
+    """The condition of a write did not hold."""
+
+
+class NotDelivered(HuddleError):
+    """A member that a message was addressed to did not confirm it; `details` is the `Receipt`."""
+
+
+class Timeout(HuddleError, TimeoutError):
+    """Nothing arrived in time; a request may still take effect."""
+
+
+class Disconnected(HuddleError, ConnectionError):
+    """The node is not running, or has closed the connection."""
+
+
+def from_response(error: dict[str, Any]) -> HuddleError:
+    """Returns the exception for the `error` member of a line."""
+    kinds: dict[str, type[HuddleError]] = {"conflict": Conflict, "timeOut": Timeout, "closed": Disconnected}
+    kind = kinds.get(error["code"], HuddleError)
+    return kind(error["code"], error["message"], error.get("hint"), error.get("details"))

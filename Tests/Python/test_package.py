@@ -1,0 +1,126 @@
+"""Values, members, faults, the fixture, and the README's examples."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import huddle
+from support import ROOT, run
+
+
+def readme_block(text):
+    blocks = re.findall(r"^```python\n(.*?)^```", (ROOT / "README.md").read_text(), re.DOTALL | re.MULTILINE)
+    return next(block for block in blocks if text in block)
+
+
+def run_pytest(folder, source):
+    (folder / "test_it.py").write_text(source)
+    return subprocess.run([sys.executable, "-m", "pytest", "-p", "no:cacheprovider"], cwd=folder, text=True,
+                          capture_output=True, timeout=240)
+
+
+def is_alive(pid):
+    try:
+        return " Z " not in Path(f"/proc/{pid}/stat").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def test_values(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.values.watch("k") as changes:
+        first = ada.values.set("k", b"\xff\x00", if_absent=True)
+        assert bob.values.get("k") == (b"\xff\x00", first)
+        bob.values.set("k", "é", if_revision=first)
+        with pytest.raises(huddle.Conflict) as caught:
+            ada.values.set("k", "late", if_revision=first)
+        assert "huddle values get" in caught.value.hint and caught.value.hint in str(caught.value)
+        assert ada.values.all()["k"].text == "é"
+        ada.values.delete("k")
+        seen = [changes.receive(60)[1] for _ in range(3)]
+        assert [value and value.data for value in seen] == [b"\xff\x00", "é".encode(), None]
+    assert bob.values.get("k") is None
+
+
+def test_members_and_faults(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    member, = ada.members()
+    assert (member.name, member.fingerprint, member.is_present) == ("bob", bob.fingerprint, True)
+    ada.impair("delay 1ms", to=member, seconds=600)
+    assert [(rule["peer"], rule["conditions"]) for rule in ada.faults()] == [("bob", "delay 1ms")]
+    ada.clear_faults()
+    ada.cut("bob")
+    mesh.wait_until(lambda: not ada.members()[0].is_present)
+    with pytest.raises(huddle.HuddleError, match="did you mean loss"):
+        mesh.impair("los 5%")
+
+
+def test_no_node(tmp_path):
+    with pytest.raises(huddle.Disconnected, match="huddle up"):
+        huddle.connect(tmp_path / "none")
+
+
+def test_pause_kill_and_restart(mesh):
+    ada, bob, cy = mesh.start("ada", "bob", "cy", policy="majority")
+    cy.pause()
+    mesh.impair("delay 1ms")
+    mesh.wait_until(lambda: sum(member.is_present for member in ada.members()) == 1)
+    ada.values.set("k", "v")
+    cy.resume()
+    mesh.settle()
+    for node in mesh.nodes:
+        node.kill()
+    with pytest.raises(huddle.Disconnected):
+        ada.members()
+    for node in mesh.nodes:
+        node.restart()
+    mesh.settle()
+    assert cy.values.get("k").text == "v"
+    assert [rule["conditions"] for rule in cy.faults()] == ["delay 1ms"]
+
+
+@pytest.mark.parametrize("ending", ["assert False", "os.kill(os.getpid(), 9)"])
+def test_no_process_is_left_and_a_failure_shows_the_logs(mesh, tmp_path, ending):
+    result = run_pytest(tmp_path, f"""
+import os, pathlib
+def test(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    pathlib.Path("left").write_text(" ".join(str(n.status()["node"]["pid"]) for n in mesh.nodes))
+    pathlib.Path("folder").write_text(str(ada.log.parents[1]))
+    bob.pause()
+    {ending}
+""")
+    pids, folder = (tmp_path / "left").read_text().split(), (tmp_path / "folder").read_text()
+    mesh.wait_until(lambda: not any(map(is_alive, pids)))
+    if result.returncode == -9:
+        subprocess.run(["rm", "-r", folder], check=True)
+    else:
+        assert re.search(r"huddle node ada -+\n.*bob", result.stdout, re.DOTALL), result.stdout
+    assert not os.path.exists(folder)
+
+
+def test_the_readmes_program(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    program = subprocess.Popen([sys.executable, "-uc", readme_block("huddle.connect")], env=bob.environment,
+                               stdout=subprocess.PIPE)
+    try:
+        mesh.wait_until(lambda: run(ada, "publish", "chat", "hello", "--to", "bob").returncode == 0)
+        assert program.stdout.readline() == b"ada: hello\n"
+    finally:
+        program.kill()
+        program.wait()
+
+
+def test_the_readmes_test(tmp_path):
+    result = run_pytest(tmp_path, readme_block("(mesh)"))
+    assert "1 passed" in result.stdout, result.stdout
+
+
+def test_the_version_is_the_programs(mesh):
+    ada, = mesh.start("ada")
+    project = (ROOT / "Sources/Clients/python/pyproject.toml").read_text()
+    assert f'version = "{ada.status()["node"]["version"]}"' in project
