@@ -41,6 +41,9 @@ def test_the_receipt_counts_what_a_subscriber_has_printed(mesh):
     assert subscriber.communicate(timeout=60)[0] == b"x\n" * 3
     recipient, = json.loads(result.stdout)["recipients"]
     assert (result.returncode, recipient["outcome"], recipient["count"]) == (4, "noSubscriber", 3)
+    subscriber = start_subscriber(bob, "c", "--count", "3")
+    assert run(ada, "publish", "c", data=b"x\n" * 10).stdout == b"only 3 of 10 messages received by bob\n"
+    subscriber.communicate(timeout=60)
     with open("/dev/full", "wb") as full:
         subscriber = start_subscriber(bob, "c", stdout=full)
         assert b"received by nobody" in run(ada, "publish", "c", "x").stdout

@@ -161,3 +161,47 @@ def test_a_subscription_ends_with_the_room(mesh):
     with pytest.raises(huddle.HuddleError) as caught:
         inbox.receive(60)
     assert caught.value.code == "noRoom"
+
+
+def test_a_subscription_ends_when_its_node_leaves_the_session(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with ada.subscribe("c", session="s"), bob.subscribe("c", session="s") as inbox:
+        bob.request("session.leave", session="s")
+        with pytest.raises(huddle.HuddleError, match="has left it"):
+            inbox.receive(60)
+
+
+@pytest.mark.parametrize("side", [0, 1])
+def test_a_session_that_both_sides_of_a_partition_start(mesh, side):
+    nodes = mesh.start("ada", "bob")
+    sender, reader = nodes[side], nodes[1 - side]
+    mesh.partition(sender)
+    mesh.wait_until(lambda: not any(node.members()[0].is_present for node in nodes))
+    with reader.subscribe("c", session="new") as inbox:
+        assert sender.publish("c", "lost", session="new") == huddle.Receipt([], {reader.name: "failed"})
+        mesh.heal()
+        mesh.wait_until(lambda: sender.publish("c", "again", session="new").received)
+        assert inbox.receive(60).text == "again"
+
+
+def test_both_ends_learn_of_a_partition_beyond_the_grace_period(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("c") as inbox, bob.subscribe("c", session="s") as other:
+        ada.publish("c", "first", session="s")
+        mesh.partition(bob)
+        assert ada.publish("c", "waited for").missed == {"bob": "failed"}
+        mesh.wait_until(lambda: all(len(entry["participants"]) == 1 for entry in ada.status()["sessions"]))
+        for session in (None, "s"):
+            assert ada.publish("c", "not even sent", session=session).missed == {"bob": "failed"}
+        mesh.heal()
+        assert other.receive(60).text == "first"
+        for session, subscription in ((None, inbox), ("s", other)):
+            mesh.wait_until(lambda: ada.publish("c", "back", session=session).received)
+            assert subscription.receive(60).text == "back"
+            mesh.wait_until(
+                lambda: pytest.raises(huddle.Timeout, subscription.receive, 0) and subscription.gaps)
+
+
+def test_a_number_is_no_payload(mesh):
+    with pytest.raises(TypeError):
+        mesh.start("ada")[0].publish("c", 5)

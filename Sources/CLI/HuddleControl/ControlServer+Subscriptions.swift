@@ -89,7 +89,7 @@ extension ControlServer {
         guard await node.room != nil else { return await departure() }
         return ControlFailure(
             "noSession",
-            "the session has ended",
+            "the session has ended, or this node has left it",
             hint: "run 'huddle sessions' to list the active sessions"
         )
     }

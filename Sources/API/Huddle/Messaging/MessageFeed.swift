@@ -12,7 +12,7 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
 
     private let queue: SharedReadQueue
     private let cursor: Cursor
-    private var isClosed: Bool = false
+    private var (isFinished, isClosed): (Bool, Bool) = (false, false)
 
     fileprivate init(_ queue: SharedReadQueue) {
         self.queue = queue
@@ -42,12 +42,23 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
         queue.update { if !isClosed { $0.consume(cursor.reader, count: count) } }
     }
 
+    /// Makes ``wait()`` return `false` once the messages that are queued have been taken.
+    package func finish() {
+        queue.update { _ in isFinished = true }
+        queue.interrupt()
+    }
+
     /// Ends the reading; senders that wait for an unconfirmed message learn that it was not read.
     package func close() {
         queue.update { if !exchange(&isClosed, with: true) { $0.withdraw(cursor.reader) } }
     }
 
-    func suspend(_ continuation: Wakeup) { queue.suspend(cursor.reader, continuation) }
+    func suspend(_ continuation: Wakeup) {
+        guard queue.update({ _ in !isFinished || cursor.reader.hasMessages }) else {
+            return continuation.resume(returning: false)
+        }
+        queue.suspend(cursor.reader, continuation)
+    }
 
     func interrupt() { queue.interrupt() }
 }

@@ -92,7 +92,7 @@ package struct Publication: Sendable {
 /// The recipients of a publication at the time when it was sent.
 private struct Audience: Sendable {
     let participants: [Participant]
-    /// The chosen nodes that are not in the session.
+    /// The nodes outside the session that were chosen, or that may be in it while out of reach.
     private let outsiders: [NodeID]
     private let messageCount: Int
 
@@ -106,7 +106,9 @@ private struct Audience: Sendable {
                     || !all.contains { $0.node == participant.node && $0.isPresent })
         }
         (participants, messageCount) = (others, publication.payloads.count)
-        outsiders = (chosen ?? []).filter { id in !others.contains { $0.node == id } }
+        let absent: [NodeID] = chosen == nil ? node.absentMembers : []
+        outsiders = Set(chosen ?? absent).sorted().filter { id in !others.contains { $0.node == id }
+        }
     }
 
     func describe(_ event: MessagingEvent?, on node: isolated Node) -> Publication.Event? {
@@ -161,4 +163,14 @@ private struct Audience: Sendable {
 extension Session {
     /// Whether this node is a participant, without waiting for its thread.
     package var isJoined: Bool { node.sends.isOpen(key) }
+}
+
+extension Node {
+    /// The members that are out of reach and have no other process that is present.
+    fileprivate var absentMembers: [NodeID] {
+        let all: [Member] = members
+        return all.filter { member in
+            !member.isLocal && !all.contains { $0.node == member.node && $0.isPresent }
+        }.map(\.node)
+    }
 }

@@ -311,7 +311,7 @@ let commandTable: [CommandSpecification] = [
                 + "members have read it, and reports who did. A slow subscriber slows the command down. "
                 + "A member without one drops the messages. A message holds 16 MiB less 17 bytes.",
             "Exits with status 4 if a member could not be reached, or if one that --to names did not "
-                + "read every message. The fast lane may lose messages, and confirms none.",
+                + "read every message. The fast lane takes messages of about 18 kB, may lose them, and confirms none.",
         ],
         examples: [
             "huddle publish scores 'ada 3'", "huddle publish photos --raw --to bob < cat.jpg",

@@ -147,38 +147,29 @@ struct PublishCommand {
     }
 
     private var text: String {
+        guard messageCount > 0 else { return "nothing was sent, because the input is empty" }
         let sent: String = messageCount == 1 ? "1 message" : "\(messageCount) messages"
         guard !isFast else { return "\(sent) sent on the fast lane, which confirms nothing" }
-        func names(
-            _ outcome: Publication.Receipt.Outcome,
-            where isSelected: (Int) -> Bool = { _ in true }
-        ) -> String {
-            recipients.filter { $0.outcome == outcome && isSelected($0.count) }.map {
-                $0.name.printable
-                    + (outcome == .received || $0.count == 0
-                        ? "" : " (\($0.count) of \(messageCount))")
-            }.joined(separator: ", ")
+        func line(_ start: String, _ isSelected: (PublishReceipt.Recipient) -> Bool) -> [String] {
+            let names: [String] = recipients.filter(isSelected).map(\.name.printable)
+            return names.isEmpty ? [] : ["\(start) \(names.joined(separator: ", "))"]
         }
-        let readers: String = [names(.received), names(.noSubscriber) { $0 > 0 }].filter {
-            !$0.isEmpty
-        }.joined(separator: ", ")
-        let others: KeyValuePairs<String, String> = [
-            "no subscriber on": names(.noSubscriber) { $0 == 0 },
-            "not responding, still queued for": names(.pending),
-            "not delivered to": names(.failed),
+        let receivers: [String] =
+            line("\(sent) received by") { $0.outcome == .received }
+            + recipients.filter { $0.outcome != .received && $0.count > 0 }.map {
+                "only \($0.count) of \(sent) received by \($0.name.printable)"
+            }
+        let isUnheard: Bool = recipients.allSatisfy { $0.outcome == .noSubscriber && $0.count == 0 }
+        let hint: String =
+            "a subscriber must run on another member, from before the first message to the last"
+        let others: [[String]] = [
+            line("no subscriber on") { $0.outcome == .noSubscriber && $0.count == 0 },
+            line("not responding, still queued for") { $0.outcome == .pending },
+            line("not delivered to") { $0.outcome == .failed },
+            isUnheard ? [Style.dim(hint)] : [],
         ]
-        let hint: [String] =
-            readers.isEmpty
-            ? [
-                Style.dim(
-                    "run 'huddle subscribe' on another member first; a node does not receive its own messages"
-                )
-            ] : []
-        return
-            (["\(sent) received by \(readers.isEmpty ? "nobody" : readers)"]
-            + others.filter { !$0.value.isEmpty }.map { "\($0.key) \($0.value)" } + hint).joined(
-                separator: "\n"
-            )
+        return ((receivers.isEmpty ? ["\(sent) received by nobody"] : receivers) + others.joined())
+            .joined(separator: "\n")
     }
 }
 

@@ -35,6 +35,10 @@ enum SubscribeCommand {
             if event.header.event == EventKind.message.rawValue {
                 output += try format(event, invocation)
                 (count, remaining) = (count + 1, remaining - 1)
+            } else if event.header.event == EventKind.gap.rawValue {
+                Terminal.log(
+                    "huddle: warning: this node was out of reach, and may have missed messages"
+                )
             }
             if count > 0,
                 remaining == 0 || output.count >= 64 << 10 || !client.hasInput

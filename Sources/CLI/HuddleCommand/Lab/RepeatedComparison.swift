@@ -77,7 +77,7 @@ struct RepeatedComparison {
                 [$0.lowerBound, $0.upperBound]
             }
         }
-        estimates.removeAll { $0.interval == [0, 0] }
+        estimates.removeAll { $0.before == $0.after }
     }
 
     /// Formats the estimates, and marks those that exceed the limit.

@@ -12,8 +12,15 @@ enum MessageRequest: Sendable {
         let confirmation: Confirmation
     }
 
+    struct Source: Sendable {
+        let (session, channel): (String, String)
+        let mode: DeliveryMode
+        /// Whether the client confirms its messages, rather than the socket by taking them.
+        let acknowledges: Bool
+    }
+
     enum Subscription: Sendable {
-        case open(session: String, channel: String, mode: DeliveryMode, acknowledges: Bool)
+        case open(Source)
         case acknowledge(Int, count: Int)
         case close(Int)
     }
@@ -30,14 +37,16 @@ enum MessageRequest: Sendable {
         switch fields.operation {
         case "messages.publish": self = try .publish(Self.publish(fields, payloads: payloads))
         case "messages.subscribe":
-            self = try .subscription(
-                .open(
-                    session: fields.session(),
-                    channel: fields.channel(),
-                    mode: fields.mode(),
-                    acknowledges: fields.optional("acknowledge", "true or false", \.flag) ?? false
-                )
+            let mode: DeliveryMode = try fields.mode()
+            let acknowledges: Bool =
+                try fields.optional("acknowledge", "true or false", \.flag) == true
+            let source: Source = try Source(
+                session: fields.session(),
+                channel: fields.channel(),
+                mode: mode,
+                acknowledges: acknowledges && mode == .reliable
             )
+            self = .subscription(.open(source))
         case "messages.ack":
             self = try .subscription(
                 .acknowledge(fields.count("subscription"), count: fields.count("count"))

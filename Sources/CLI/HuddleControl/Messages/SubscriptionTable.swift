@@ -7,11 +7,17 @@ import MeshWire
 ///
 /// What the client has not taken stays in the node's inbox, where it holds its sender back.
 actor SubscriptionTable {
-    private struct Entry {
-        let feed: MessageFeed
-        let task: Task<Void, Never>
-        /// Whether the client confirms its messages, rather than the socket by taking them.
-        let isAcknowledged: Bool
+    private final class Entry {
+        let number: Int
+        let request: MessageRequest.Source
+        var feed: MessageFeed
+        var task: Task<Void, Never>?
+        /// The messages that the client has not acknowledged, of earlier feeds and of this one.
+        var unacknowledged: (earlier: Int, current: Int) = (0, 0)
+
+        init(number: Int, request: MessageRequest.Source, feed: MessageFeed) {
+            (self.number, self.request, self.feed) = (number, request, feed)
+        }
     }
 
     private static let limit: Int = 64
@@ -34,25 +40,22 @@ actor SubscriptionTable {
 
     func handle(_ request: MessageRequest.Subscription, id: JSON?) {
         switch request {
-        case .open(let session, let channel, let mode, let acknowledges):
+        case .open(let source):
             guard entries.count + openingCount < Self.limit else {
                 let message: String =
                     "a connection has at most \(Self.limit) subscriptions to messages"
                 return client.send(Line.failure(ControlFailure("tooMany", message), id: id))
             }
             openingCount += 1
-            Task {
-                await self.open(
-                    session,
-                    channel,
-                    mode,
-                    isAcknowledged: acknowledges && mode == .reliable,
-                    id: id
-                )
-            }
+            Task { await self.open(source, id: id) }
         case .acknowledge(let number, let count):
             guard (1..<lastNumber + 1).contains(number) else { return refuse(number, id: id) }
-            if let entry = entries[number], entry.isAcknowledged { entry.feed.confirm(count) }
+            if let entry = entries[number], entry.request.acknowledges,
+                !acknowledge(count, of: entry)
+            {
+                let message: String = "'count' exceeds the messages that have not been acknowledged"
+                return client.send(Line.failure(.request(message), id: id))
+            }
             if case .some = id { client.send(Line.success(nil, id: id)) }
         case .close(let number):
             guard remove(number) else { return refuse(number, id: id) }
@@ -68,7 +71,7 @@ actor SubscriptionTable {
     @discardableResult
     private func remove(_ number: Int) -> Bool {
         guard let entry = entries.removeValue(forKey: number) else { return false }
-        entry.task.cancel()
+        entry.task?.cancel()
         entry.feed.close()
         return true
     }
@@ -77,53 +80,102 @@ actor SubscriptionTable {
         client.send(Line.failure(.request("this connection has no subscription \(number)"), id: id))
     }
 
-    private func open(
-        _ session: String,
-        _ channel: String,
-        _ mode: DeliveryMode,
-        isAcknowledged: Bool,
-        id: JSON?
-    ) async {
+    private func acknowledge(_ count: Int, of entry: Entry) -> Bool {
+        let (earlier, current): (Int, Int) = entry.unacknowledged
+        guard count <= earlier + current else { return false }
+        entry.feed.confirm(max(count - earlier, 0))
+        entry.unacknowledged = (max(earlier - count, 0), current - max(count - earlier, 0))
+        return true
+    }
+
+    private func open(_ source: MessageRequest.Source, id: JSON?) async {
         defer { openingCount -= 1 }
         do {
-            let feed: MessageFeed = try await client.join(session).feed(on: channel, mode: mode)
+            let session: Session = try await client.join(source.session)
+            let feed: MessageFeed = await session.feed(on: source.channel, mode: source.mode)
             guard !isClosed else { return feed.close() }
             lastNumber += 1
-            let task: Task<Void, Never> = Task { [number = lastNumber] in
-                await self.push(feed, as: number, isAcknowledged: isAcknowledged)
-                await self.announceEnd(of: number, in: session)
-            }
-            entries[lastNumber] = Entry(feed: feed, task: task, isAcknowledged: isAcknowledged)
-            client.send(Line.success(["subscription": lastNumber], id: id))
+            let entry: Entry = Entry(number: lastNumber, request: source, feed: feed)
+            entries[entry.number] = entry
+            entry.task = Task { await self.serve(entry, in: session) }
+            client.send(Line.success(["subscription": entry.number], id: id))
         } catch {
             client.send(Line.failure(ControlFailure(describing: error), id: id))
         }
     }
 
-    private func push(_ feed: MessageFeed, as number: Int, isAcknowledged: Bool) async {
-        var encoder: MessageEncoder = MessageEncoder(subscription: number)
+    /// Pushes messages until the subscription ends; it goes on if a partition has only interrupted the session.
+    private func serve(_ entry: Entry, in first: Session) async {
+        var session: Session = first
+        while true {
+            let follower: Task<GroupSessionError?, Never> = Task { [session] in
+                await self.follow(session, for: entry)
+            }
+            await push(entry)
+            if Task.isCancelled { return follower.cancel() }
+            let source: MessageRequest.Source = entry.request
+            guard await follower.value?.isInterruption == true,
+                (try? await client.server.session(source.session)) != nil,
+                let next = try? await client.join(source.session)
+            else { break }
+            let feed: MessageFeed = await next.feed(on: source.channel, mode: source.mode)
+            guard !Task.isCancelled else { return feed.close() }
+            exchange(&entry.feed, with: feed).close()
+            entry.unacknowledged = (entry.unacknowledged.earlier + entry.unacknowledged.current, 0)
+            session = next
+            announceGap(in: entry)
+        }
+        let failure: ControlFailure = await client.server.endOfSession()
+        guard remove(entry.number) else { return }
+        let event: EndEvent = EndEvent(
+            topic: "messages",
+            session: entry.request.session,
+            key: nil,
+            subscription: entry.number,
+            error: failure
+        )
+        client.send(Line.event(.ended, event))
+    }
+
+    /// Announces the times that this node was out of touch, and returns why its participation ended.
+    private func follow(_ session: Session, for entry: Entry) async -> GroupSessionError? {
+        let feed: MessageFeed = entry.feed
+        defer { feed.finish() }
+        for await event in await session.events {
+            if case .back = event { announceGap(in: entry) }
+            if case .invalidated(let reason) = event { return reason }
+        }
+        return nil
+    }
+
+    private func announceGap(in entry: Entry) {
+        client.send(Line.event(.gap, ["subscription": entry.number]))
+    }
+
+    private func push(_ entry: Entry) async {
+        var encoder: MessageEncoder = MessageEncoder(subscription: entry.number)
+        let feed: MessageFeed = entry.feed
         while await feed.wait() {
             while !client.isDrained { await client.waitUntilDrained() }
             let messages: [Message] = feed.take(bytes: Self.chunkBytes)
             client.send(bytes: encoder.encode(messages))
-            guard !isAcknowledged else { continue }
+            if entry.request.acknowledges {
+                entry.unacknowledged.current += messages.count
+                continue
+            }
             if !client.isDrained { await client.waitUntilDrained() }
             if !client.isOver { feed.confirm(messages.count) }
         }
     }
+}
 
-    private func announceEnd(of number: Int, in session: String) async {
-        guard !Task.isCancelled else { return }
-        let failure: ControlFailure = await client.server.endOfSession()
-        guard remove(number) else { return }
-        let event: EndEvent = EndEvent(
-            topic: "messages",
-            session: session,
-            key: nil,
-            subscription: number,
-            error: failure
-        )
-        client.send(Line.event(.ended, event))
+extension GroupSessionError {
+    /// Whether a partition or a merge may have caused it, rather than somebody's decision.
+    fileprivate var isInterruption: Bool {
+        switch self {
+        case .reconnectTimedOut, .ended(by: nil): true
+        default: false
+        }
     }
 }
 

@@ -37,7 +37,7 @@ class Connection:
 
     def __init__(self, path: str) -> None:
         #: The events that arrived before a response.
-        self.events: deque[Line] = deque()
+        self.events: deque[Line] = deque(maxlen=4096)
         self._socket = socket.socket(socket.AF_UNIX)
         self._input = bytearray()
         self._header: Line | None = None

@@ -56,6 +56,8 @@ class Subscription:
     def __init__(self, path: str, channel: str, session: str | None, lane: Lane, timeout: float) -> None:
         self._connection = Connection(path)
         self._unconfirmed = 0
+        #: How often the node has been out of reach for so long that messages may be missing.
+        self.gaps = 0
         request = {"op": "messages.subscribe", "channel": channel, "session": session, "lane": lane}
         try:
             response = self._connection.request({**request, "acknowledge": True}, timeout=timeout)
@@ -66,10 +68,9 @@ class Subscription:
 
     def receive(self, timeout: float | None = None) -> Message:
         """Returns the next message, or raises `Timeout`; the end of the session raises `HuddleError`."""
-        line = self._connection.buffered()
-        if line is None:
-            self._confirm()
-            line = self._connection.receive(deadline_after(timeout))
+        deadline = deadline_after(timeout)
+        while (line := self._next(deadline)).get("event") == "gap":
+            self.gaps += 1
         if "error" in line:
             self._connection.close()
             raise from_response(line["error"])
@@ -97,6 +98,12 @@ class Subscription:
         if kind and issubclass(kind, Exception):
             self._unconfirmed = max(self._unconfirmed - 1, 0)
         self.close()
+
+    def _next(self, deadline: float | None) -> Line:
+        line = self._connection.buffered()
+        if line is None:
+            self._confirm()
+        return line or self._connection.receive(deadline)
 
     def _confirm(self) -> None:
         count, self._unconfirmed = self._unconfirmed, 0

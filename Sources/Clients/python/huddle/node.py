@@ -84,7 +84,7 @@ class Node:
         by this node, with an empty receipt, or "processed" by the subscribers. It raises `NotDelivered`
         if a member in `to` misses one. The fast lane confirms nothing.
         """
-        data = [payload.encode() if isinstance(payload, str) else bytes(payload) for payload in payloads]
+        data = [item.encode() if isinstance(item, str) else memoryview(item).tobytes() for item in payloads]
         lengths = [len(payload) for payload in data]
         if sum(lengths) > MESSAGE_LIMIT or len(lengths) > BATCH_LIMIT:
             raise HuddleError("tooLarge", f"one call sends at most {BATCH_LIMIT} messages and "
@@ -100,7 +100,7 @@ class Node:
         return receipt
 
     def undelivered(self) -> list[Receipt]:
-        """Returns the failures, since the last call, of messages whose `publish` had already returned."""
+        """Returns the newest 4,096 failures, since the last call, of messages whose `publish` had returned."""
         with self._lock, suppress(Timeout):
             while True:
                 self._connection.events.append(self._connection.receive(deadline_after(0)))
