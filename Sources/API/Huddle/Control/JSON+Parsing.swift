@@ -13,6 +13,10 @@ extension JSON {
 
     /// Parses one value from untrusted UTF-8.
     package init(parsing bytes: [UInt8], uniqueKeys: Bool = false) throws(JSONError) {
+        if let object = PlainJSONScanner.object(in: bytes) {
+            self = object
+            return
+        }
         let keys: Int = try Self.countKeys(checking: bytes)
         do {
             try self.init(decoding: Data(bytes))
