@@ -17,29 +17,33 @@ package struct MessageBody: Hashable, Sendable {
         var start = 0
         let span: Span<[UInt8]> = messages.span
         var row: ByteCursor = ByteCursor()
-        while start < messages.count {
-            var (end, size) = (start, 0)
-            while end < messages.count, end - start < rowLimit {
-                let count = span[end].count
-                let next = count + VariableInteger.byteCount(UInt64(count))
-                guard end == start || size + next <= limit else { break }
-                size += next
-                end += 1
+        while start < span.count {
+            guard start + 1 < span.count,
+                size(span[start].count) + size(span[start + 1].count) <= limit
+            else {
+                bodies.append(MessageBody(bytes: span[start]))
+                start += 1
+                continue
             }
-            if end - start == 1 {
-                bodies.append(MessageBody(bytes: messages[start]))
-            } else {
-                row.reset(capacity: size)
-                for index in start..<end {
-                    let message: [UInt8] = span[index]
-                    row.append(variable: UInt64(message.count))
-                    row.append(contentsOf: message.raw)
-                }
-                bodies.append(MessageBody(bytes: row.withBytes { $0.copied }, count: end - start))
+            row.reset(capacity: limit)
+            var end: Int = start
+            let last: Int = min(span.count, start + rowLimit)
+            while end < last, size(span[end].count) <= limit &- row.count {
+                let message: [UInt8] = span[end]
+                row.append(variable: UInt64(truncatingIfNeeded: message.count))
+                row.append(contentsOf: message.raw)
+                end &+= 1
             }
+            bodies.append(MessageBody(bytes: row.withBytes { $0.copied }, count: end - start))
             start = end
         }
         return bodies
+    }
+
+    /// The bytes that a message of this length takes in a row.
+    @inline(__always)
+    private static func size(_ length: Int) -> Int {
+        length &+ VariableInteger.byteCount(UInt64(truncatingIfNeeded: length))
     }
 
     package init(bytes: [UInt8], count: Int = 1) { (self.bytes, self.count) = (bytes, count) }

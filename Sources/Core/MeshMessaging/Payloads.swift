@@ -13,7 +13,9 @@ package struct Payloads: RandomAccessCollection, Sendable {
     @inline(__always)
     package init(_ bytes: consuming [UInt8], isRow: Bool) throws(WireError) {
         self.bytes = consume bytes
-        if isRow { try indexRow() }
+        guard isRow else { return }
+        let (found, count): ([Range<Int32>], Int) = try Self.index(self.bytes.raw)
+        (ranges, endIndex) = (found, count)
     }
 
     package var startIndex: Int { 0 }
@@ -26,29 +28,33 @@ package struct Payloads: RandomAccessCollection, Sendable {
         return bytes.raw.extracting(Int(range.lowerBound)..<Int(range.upperBound)).copied
     }
 
-    /// Counts first, because filling an array of known size costs half as much as appending to one.
-    private mutating func indexRow() throws(WireError) {
-        let count: Int = try Self.scan(row: bytes.raw) { _, _ in }
-        var found: [Range<Int32>] = Array(repeating: 0..<0, count: count)
-        var slots: MutableSpan<Range<Int32>> = found.mutableSpan
-        _ = try Self.scan(row: bytes.raw) { slots[$0] = $1 }
-        (ranges, endIndex) = (found, count)
+    /// Fills the list through a span, which costs half as much as appending to it.
+    private static func index(_ row: RawSpan) throws(WireError) -> ([Range<Int32>], count: Int) {
+        var found: [Range<Int32>] = []
+        var (count, offset): (Int, Int) = (0, 0)
+        repeat {
+            guard count < MessageBody.rowLimit else { throw .trailing(at: offset) }
+            let size: Int = row.shortVariable(at: offset)?.value ?? row.byteCount
+            let expected: Int = Swift.max((row.byteCount - offset) / (size + 1) + 1, count)
+            found += repeatElement(0..<0, count: Swift.min(expected, MessageBody.rowLimit - count))
+            var slots: MutableSpan<Range<Int32>> = found.mutableSpan
+            repeat {
+                guard
+                    let (size, start) = row.shortVariable(at: offset)
+                        ?? Self.longSize(in: row, at: offset),
+                    size <= row.byteCount &- start
+                else { throw .truncated(at: offset) }
+                offset = start &+ size
+                slots[count] = Int32(truncatingIfNeeded: start)..<Int32(truncatingIfNeeded: offset)
+                count &+= 1
+            } while count < slots.count && offset < row.byteCount
+        } while offset < row.byteCount
+        return (found, count)
     }
 
-    /// Calls `body` with the index and place of each message, and returns their number.
-    @inline(__always)
-    private static func scan(
-        row: RawSpan,
-        _ body: (Int, Range<Int32>) -> Void
-    ) throws(WireError) -> Int {
-        var reader: ByteReader = ByteReader(row)
-        for index in 0..<MessageBody.rowLimit {
-            let size: Int = try reader.readCount(limit: reader.remaining)
-            let start: Int32 = Int32(reader.offset)
-            _ = try reader.readSpan(size)
-            body(index, start..<Int32(reader.offset))
-            if reader.remaining == 0 { return index + 1 }
-        }
-        throw .trailing(at: reader.offset)
+    @inline(never)
+    private static func longSize(in row: RawSpan, at offset: Int) -> (value: Int, end: Int)? {
+        var reader: ByteReader = ByteReader(row.extracting(droppingFirst: offset))
+        return (try? reader.readCount(limit: row.byteCount)).map { ($0, offset + reader.offset) }
     }
 }

@@ -46,15 +46,11 @@ package struct ByteReader: ~Escapable {
     @inline(__always)
     @_lifetime(self: copy self)
     package mutating func readVariable() throws(WireError) -> UInt64 {
-        if let first: UInt8 = bytes.integer(at: offset), first < 64 {
-            advance(1)
-            return UInt64(first)
+        guard let (value, end) = bytes.shortVariable(at: offset) else {
+            return try readLongVariable()
         }
-        if let pair: UInt16 = bytes.integer(at: offset), pair.byteSwapped &- 0x4040 < 0x3fc0 {
-            advance(2)
-            return UInt64(pair.byteSwapped & 0x3fff)
-        }
-        return try readLongVariable()
+        advance(end &- offset)
+        return UInt64(truncatingIfNeeded: value)
     }
 
     @usableFromInline

@@ -15,6 +15,17 @@ extension RawSpan {
         return T(littleEndian: value)
     }
 
+    /// The varint of one or two bytes at `offset` and the offset behind it; `nil` for anything else.
+    @inlinable
+    @inline(__always)
+    package func shortVariable(at offset: Int) -> (value: Int, end: Int)? {
+        if let first: UInt8 = integer(at: offset), first < 64 { return (Int(first), offset &+ 1) }
+        guard let pair: UInt16 = integer(at: offset), pair.byteSwapped &- 0x4040 < 0x3fc0 else {
+            return nil
+        }
+        return (Int(pair.byteSwapped & 0x3fff), offset &+ 2)
+    }
+
     /// The first byte, if there is one.
     @inlinable
     package var first: UInt8? { integer(at: 0) }

@@ -95,12 +95,26 @@ final class SharedReadQueue: @unchecked Sendable {
         MailboxSequence(source: update { Subscription(self, $0.subscribe(topic: topic)) })
     }
 
+    private struct Row {
+        let batch: MessageBatch
+        let sender: Sender
+
+        /// It is `mutating` so that the caller need not copy the row.
+        @inline(__always)
+        mutating func take(for reader: ReadQueue.Reader) -> Message? {
+            // A cancelled reader must leave its messages to the reader that replaces it.
+            guard !concurrency_is_cancelled(), let index = reader.takeFromSameBatch() else {
+                return nil
+            }
+            return Message(at: index, of: batch, from: sender)
+        }
+    }
+
     private final class Subscription: ElementSource, @unchecked Sendable {
         private let shared: SharedReadQueue
         private let reader: ReadQueue.Reader
-        /// The batch that the reader took from last, and its sender, if it has more messages.
-        private var batch: MessageBatch?
-        private var sender: Sender?
+        /// The batch that the reader took from last, if it has more messages.
+        private var row: Row?
 
         init(_ shared: SharedReadQueue, _ reader: ReadQueue.Reader) {
             self.shared = shared
@@ -110,16 +124,11 @@ final class SharedReadQueue: @unchecked Sendable {
         deinit { shared.update { [reader] in $0.unsubscribe(reader) } }
 
         func pop() -> Message? {
-            var message: Message?
             var needsPoll: Bool = false
-            shared.lock.withLock { _ in
-                // A cancelled reader must leave its messages to the reader that replaces it.
-                if let batch, !concurrency_is_cancelled(), let index = reader.takeFromSameBatch() {
-                    message = sender.map { Message(at: index, of: batch, from: $0) }
-                } else {
-                    message = takeFromNextBatch()
-                    needsPoll = shared.claimPoll()
-                }
+            let message: Message? = shared.lock.withLock { _ in
+                if let message = row?.take(for: reader) { return message }
+                defer { needsPoll = shared.claimPoll() }
+                return takeFromNextBatch()
             }
             if needsPoll { shared.scheduler?.schedule(shared) }
             return message
@@ -129,7 +138,7 @@ final class SharedReadQueue: @unchecked Sendable {
         private func takeFromNextBatch() -> Message? {
             shared.queue.consume(reader)
             guard reader.hasMessages else {
-                (batch, sender) = (nil, nil)
+                row = nil
                 return nil
             }
             guard !concurrency_is_cancelled(), let slice = shared.queue.take(for: reader, limit: 1)
@@ -137,7 +146,7 @@ final class SharedReadQueue: @unchecked Sendable {
                 return nil
             }
             let origin: Sender = slice.sender
-            if slice.batch.count > 1 { (batch, sender) = (slice.batch, origin) }
+            if slice.batch.count > 1 { row = Row(batch: slice.batch, sender: origin) }
             return Message(at: slice.indices.lowerBound, of: slice.batch, from: origin)
         }
 
