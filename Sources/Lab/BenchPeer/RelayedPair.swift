@@ -6,6 +6,8 @@ import MeshWire
 /// A sender and a receiver that know each other only through a relay.
 struct RelayedPair {
     private let sender: Session
+    /// Keeps the receiver running, which its sequence does not.
+    private let room: Room
     private let messages: MailboxSequence<Message>
 
     init(folder: String, port: UInt16, relay: UInt16, bufferBytes: Int) async throws {
@@ -15,7 +17,7 @@ struct RelayedPair {
                 if bufferBytes > 0 { $0.socketBufferBytes = bufferBytes }
             }
         }
-        let room: Room = try await start("receiver", port: port).createRoom(named: "loss")
+        room = try await start("receiver", port: port).createRoom(named: "loss")
         messages = try await room.start("loss").messages()
         let invitation: Invitation = try await Invitation(
             room.invite().code,
@@ -27,6 +29,7 @@ struct RelayedPair {
 
     /// Sends 200 bytes at 60 Hz, and reports each one-way delay in milliseconds and the bytes sent.
     func stream(seconds: Int) async throws {
+        defer { withExtendedLifetime(room) {} }
         let start: ContinuousClock.Instant = .now
         let count: Int = 60 * seconds
         let before: UInt64 = await sender.node.status.endpoint.sentBytes
@@ -50,6 +53,7 @@ struct RelayedPair {
 
     /// Sends 64 KiB messages, and reports how many bytes arrive in that time.
     func bulk(seconds: Int) async throws {
+        defer { withExtendedLifetime(room) {} }
         let start: ContinuousClock.Instant = .now
         let payload: [UInt8] = [UInt8](repeating: 7, count: 64 << 10)
         Task { while true { try await sender.send(payload, confirm: .accepted) } }
