@@ -100,7 +100,7 @@ class Node:
         return receipt
 
     def undelivered(self) -> list[Receipt]:
-        """Returns the newest 4,096 failures, since the last call, of messages whose `publish` had returned."""
+        """Returns the newest 4,096 failures since the last call, of messages whose `publish` had returned."""
         with self._lock, suppress(Timeout):
             while True:
                 self._connection.events.append(self._connection.receive(deadline_after(0)))
