@@ -44,6 +44,8 @@ extension Engine {
             discovery.probe(hosts)
         case .adoptPrimary:
             consensus?.adoptPrimary(now: now)
+            // This side now decides alone, so a pending removal has no vote to wait for.
+            dismissal?.deadline = now
         case .synchronizeClock:
             playback.isClockRequested = true
             reviewPlayback(now: now)

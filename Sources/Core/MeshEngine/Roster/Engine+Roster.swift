@@ -10,7 +10,7 @@ struct Dismissal: Sendable {
     let request: RequestID
     let target: NodeID
     let removal: RosterUpdate
-    let deadline: Instant
+    var deadline: Instant
 }
 
 // Admits and removes members, and applies the roster to connections and views.
