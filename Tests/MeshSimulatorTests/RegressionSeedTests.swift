@@ -36,6 +36,8 @@ struct RegressionSeedTests {
             ("every other member restarts behind a long link", .engine, 367_009_178),
             ("a queue starts a relay while large writes are pending", .engine, 367_007_935),
             ("followers probe a leader whose links are full", .engine, 367_009_313),
+            ("a removal waits for a dead member after an adoption", .engine, 603_181_196),
+            ("a superseded compare-and-set also ran on a third branch", .engine, 603_182_867),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

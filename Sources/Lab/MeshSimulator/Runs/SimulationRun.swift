@@ -30,6 +30,8 @@ package class SimulationRun<Process: MeshProcess> {
     var registers = RegisterHistory()
     /// The commands that a merge gave up: a second copy on another branch goes with them.
     private var lost: [Origin: Set<UInt64>] = [:]
+    /// The commands that a merge reported as superseded. The same holds for their duplicates.
+    private var superseded: [Origin: Set<UInt64>] = [:]
     var reads = ReadFreshness()
     var history = ClientHistory()
     private var holders = Holders()
@@ -479,6 +481,7 @@ package class SimulationRun<Process: MeshProcess> {
             switch command.outcome {
             case .conflict: discard(command)
             case .superseded:
+                superseded[command.command.origin, default: []].insert(command.command.sequence)
                 registers.discard(at: command.position)
                 // Superseded by a later one of its writer that was lost.
                 let isLost = report.commands[place...].contains {
@@ -490,6 +493,9 @@ package class SimulationRun<Process: MeshProcess> {
                 // It ran on a branch that was merged before, and what became of it there is its fate.
                 if lost[command.command.origin]?.contains(command.command.sequence) == true {
                     discard(command)
+                }
+                if superseded[command.command.origin]?.contains(command.command.sequence) == true {
+                    registers.discard(at: command.position)
                 }
             case .applied, .joined: break
             }
