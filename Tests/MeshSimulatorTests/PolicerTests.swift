@@ -52,6 +52,20 @@ import Testing
         #expect(run.measure(from: 18, to: 20).rates[0] >= 0.95 * link.capacity)
     }
 
+    @Test("a shallow buffer before random loss stays full, although it overflows like a policer")
+    func shallowBuffer() {
+        let link = FlowLink(megabits: 100, roundTrip: 0.002, buffer: 0.5, loss: 0.2)
+        var run = link.bulk
+        #expect(run.measure(from: 2, to: 6).rates[0] >= 0.94 * link.capacity)
+    }
+
+    @Test("random loss behind a policer does not lower the rate twice")
+    func lossBehindPolicer() {
+        let link = FlowLink(megabits: 10, roundTrip: 0.02, buffer: 1, loss: 0.2)
+        var run = link.policed(burstBytes: 60_000)
+        #expect(run.measure(from: 0, to: 20).rates[0] >= 0.93 * link.capacity)
+    }
+
     @Test(
         "bursts of random loss are not taken for a policer",
         arguments: 1...3 as ClosedRange<UInt64>

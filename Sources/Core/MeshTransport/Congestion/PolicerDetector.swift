@@ -66,6 +66,8 @@ struct PolicerDetector: Sendable {
     private static let startRate: Double = 25_000_000
     /// The share of the delivered rate at which a trial runs.
     private static let trialShare: Double = 0.96
+    /// The share of the link's own loss that a trial makes up for; below 1, so that an overestimate decays.
+    private static let lossCompensation: Double = 0.8
     private static let firstStep: Double = 0.005
     /// The first step while the policer is in doubt.
     private static let doubtfulStep: Double = 0.125
@@ -223,7 +225,7 @@ struct PolicerDetector: Sendable {
             let spread: Double = episode.deviation / episode.loss
             let share: Double = Self.trialRuns * spread * spread
             let length: Int = Int(share * Double(episode.deliveredBytes))
-            let rate: Double = min(Self.trialShare * episode.deliveredRate, limit)
+            let rate: Double = min(trialRate(after: episode), limit)
             let isMarginal: Bool = limit.isFinite && episode.loss < Self.highLoss / 2
             let trial: Trial = Trial(
                 lossBefore: episode.loss,
@@ -249,7 +251,7 @@ struct PolicerDetector: Sendable {
         }
         if limit.isFinite, episode.loss > Self.highLoss / 2 { return Self.shortestInterval }
         // Jitter resembles a queue, but does not explain loss at the rate of an earlier trial.
-        if abs(Self.trialShare * episode.deliveredRate - lastRate) < Self.agreement / 2 * lastRate {
+        if abs(trialRate(after: episode) - lastRate) < Self.agreement / 2 * lastRate {
             return Self.shortestInterval
         }
         let isDoubtful: Bool = path.hasQueue || path.isStarting && episode.loss < Self.startLoss
@@ -257,12 +259,18 @@ struct PolicerDetector: Sendable {
             ? max(8 * path.roundTrip, .second) : max(2 * path.roundTrip, Self.shortestInterval)
     }
 
+    /// Returns the sending rate that delivers slightly less than an episode did.
+    private func trialRate(after episode: LossEpisode) -> Double {
+        let passing: Double = 1 - Self.lossCompensation * min(linkLoss, Self.highLoss)
+        return Self.trialShare * episode.deliveredRate / passing
+    }
+
     private mutating func endFlood(path: Path, now: Instant) {
         if let episode, episode.runs >= 3, episode.duration >= Self.shortestInterval / 4,
             episode.deliveredRate > 0, episode.loss > Self.heavyLoss
         {
             let trial: Trial = Trial(lossBefore: episode.loss, length: 0)
-            return beginTrial(trial, at: Self.trialShare * episode.deliveredRate, now: now)
+            return beginTrial(trial, at: trialRate(after: episode), now: now)
         }
         isCertain = false
         phase = .rising(step: Self.largestStep, ceiling: limit / Self.floodShare)
