@@ -439,7 +439,7 @@ if Context.environment["HUDDLE_OPTIMIZE"] == "command" {
 add(.unsafeFlags(["-Onone"], .when(configuration: .release))) { unoptimized.contains($0.name) }
 
 // HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where
-// tests and simulations spend their time. The messaging invariants stay asserted.
+// tests and simulations spend their time. The messaging and consensus invariants stay asserted.
 if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
     let optimized: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
@@ -447,7 +447,9 @@ if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
         "MessageCoding", "MeshTimeline", "MeshMessaging", "MeshContent", "PlaybackHarness",
     ]
     add(.unsafeFlags(["-Onone"])) { !optimized.contains($0.name) }
-    add(.unsafeFlags(["-assert-config", "Debug"])) { $0.name == "MeshMessaging" }
+    add(.unsafeFlags(["-assert-config", "Debug"])) {
+        ["MeshMessaging", "MeshConsensus"].contains($0.name)
+    }
 }
 
 // Run-time exclusivity checks cost a sixth of a round trip, so release builds leave them out.

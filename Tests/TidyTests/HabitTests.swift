@@ -24,6 +24,18 @@ import Testing
         }
     }
 
+    @Test("consensus names its durations in one place") func timeouts() {
+        let definitions = ["Timeout.swift", "ConsensusConfiguration.swift", "Message.swift"]
+        for file in SourceTree.core
+        where file.path.holds("/MeshConsensus/")
+            && !definitions.contains(where: file.path.hasSuffix)
+        {
+            for hit in file.hits(of: /\.(nano|micro|milli)?seconds\(\d/) {
+                Issue.record("add it to Timeout: \(hit)")
+            }
+        }
+    }
+
     @Test("sources name no place of one machine") func machinePaths() {
         let banned = ["/ho" + "me/", "/wo" + "rk/", "/ro" + "ot/", "/Us" + "ers/"]
         let texts =

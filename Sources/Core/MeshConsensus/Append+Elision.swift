@@ -16,11 +16,9 @@ extension Message.Append {
     }
 
     /// Puts the payloads back, and returns `false` if one of the commands is no longer pending.
-    mutating func restorePayloads(of origin: Origin, from pending: [Client.Pending]) -> Bool {
+    mutating func restorePayloads(of origin: Origin, from pending: (UInt64) -> Command?) -> Bool {
         replacePayloads(of: origin) { elided in
-            pending.first {
-                $0.command.sequence == elided.sequence && $0.command.signature == elided.signature
-            }?.command.payload
+            pending(elided.sequence).flatMap { $0.signature == elided.signature ? $0.payload : nil }
         }
     }
 

@@ -10,8 +10,15 @@ struct HandedBranch: Sendable {
     var history: Lineage { Lineage(views: branch.views, head: branch.head.index) }
 }
 
-// What a losing leader hands over and what the winner makes of it (`30-consensus.md` §9, M5 and M8).
-extension ConsensusCore {
+/// Computes the branch that a losing leader hands over, and the merge entry that the winner makes of it.
+struct BranchMerger {
+    private let source: ReplicatedLog
+
+    init(_ source: ReplicatedLog) { self.source = source }
+
+    private var log: Log { source.chain }
+    private var replica: Replica { source.replica }
+
     /// The history of my log to its end, what is not committed included.
     func history(with flushed: Log? = nil) -> Lineage {
         var views = replica.lineage
@@ -51,7 +58,8 @@ extension ConsensusCore {
 
     /// My branch as it stands; `nil` until all of it is committed and applied.
     func handover(to theirs: Lineage, nonce: UInt64, echoed: UInt64) -> Message.Branch? {
-        guard let view, commit == log.head, replica.applied.index == log.head else { return nil }
+        guard let view = source.view, source.commit == log.head, replica.applied.index == log.head
+        else { return nil }
         var mine = Lineage(
             views: Array(replica.lineage.suffix(ConsensusLimits.offeredLineage)),
             head: log.head
@@ -66,7 +74,7 @@ extension ConsensusCore {
         let state = replica.machine.snapshot()
         var base: Message.Branch.State?
         if case .at(let position, _) = fork,
-            let checkpoint = checkpoints.first(where: { $0.applied == position })
+            let checkpoint = source.checkpoints.first(where: { $0.applied == position })
         {
             let bytes = checkpoint.machine.snapshot()
             if bytes.count + state.count <= Self.handedStateBytes {
@@ -173,11 +181,11 @@ extension ConsensusCore {
 
     /// Reads the states of a branch; `nil` if they are none.
     func read(_ branch: Message.Branch) -> HandedBranch? {
-        var handed = HandedBranch(branch: branch, state: pristine, base: nil)
+        var handed = HandedBranch(branch: branch, state: source.pristine, base: nil)
         do {
             try handed.state.restore(from: branch.state.raw)
             if let bytes = branch.base?.bytes {
-                var base = pristine
+                var base = source.pristine
                 try base.restore(from: bytes.raw)
                 handed.base = base
             }
@@ -191,17 +199,17 @@ extension ConsensusCore {
     func mergeEntry(_ handed: HandedBranch, winner: Epoch) -> Entry {
         var ours = replica
         while ours.applied.index < log.head, let entry = log[ours.applied.index + 1] {
-            _ = ours.apply(entry, verify: verify)
+            _ = ours.apply(entry, verify: source.verify)
         }
         let branch = handed.branch
         let history = Lineage(views: ours.lineage, head: log.head)
         let fork = Fork(handed.history, history)
         let base: (any StateMachine)? =
             switch fork {
-            case .genesis: pristine
+            case .genesis: source.pristine
             case .unknown: nil
             case .at(let position, _):
-                checkpoints.first { $0.applied == position }?.machine
+                source.checkpoints.first { $0.applied == position }?.machine
                     ?? (branch.base?.position == position ? handed.base : nil)
             }
         var fates: [MergedCommand] = []

@@ -6,7 +6,7 @@ package import MeshWire
 /// link reports, ``advance(to:)``. Outlet: ``poll(into:)``, which answers with the next deadline; call
 /// it after every batch of inlets until the output is drained, and ``advance(to:)`` at the deadline.
 package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
-    private var core: ConsensusCore
+    private var core: Coordinator
 
     /// A process outside every room; call ``create(now:)`` or ``join(via:now:)`` next.
     ///
@@ -24,67 +24,88 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         seed: UInt64,
         now: Instant
     ) {
-        core = ConsensusCore(
-            configuration: configuration,
-            process: process,
-            ability: ability,
+        let log: ReplicatedLog = ReplicatedLog(
+            owner: process,
+            policy: configuration.policy ?? .available,
             machine: machine,
             digest: digest,
             verify: verify,
-            signing: signing,
-            seed: seed,
             now: now
+        )
+        core = Coordinator(
+            Context(
+                configuration: configuration,
+                ability: ability,
+                log: log,
+                signing: signing,
+                seed: seed,
+                now: now
+            )
         )
     }
 
-    private init(core: consuming ConsensusCore) { self.core = core }
+    private init(core: Coordinator) { self.core = core }
 
     /// A second process in the same state, for whoever explores both ways to go on.
-    package func copy() -> Consensus { Consensus(core: ConsensusCore(copying: core)) }
+    package func copy() -> Consensus { Consensus(core: core) }
 
     /// Founds the room: a new genesis and a first view of this process alone.
-    package mutating func create(now: Instant) { core.create(isFounding: true, now: now) }
+    package mutating func create(now: Instant) {
+        core.enter(now)
+        core.create(isFounding: true)
+    }
 
     /// Goes on alone with a room that this node knows and finds nobody of.
     ///
     /// Its view is not primary, and no view after it, until it meets one that descends from the
     /// room's first: what the room had decided is not known here.
-    package mutating func resume(now: Instant) { core.create(isFounding: false, now: now) }
+    package mutating func resume(now: Instant) {
+        core.enter(now)
+        core.create(isFounding: false)
+    }
 
     /// Goes on from a predecessor's disk.
     ///
     /// Where the policy allows it, the process starts a branch if it finds no quorum within `window`.
     package mutating func recover(_ state: RecoveredState, within window: Duration, now: Instant) {
-        core.recover(state, within: window, now: now)
+        core.enter(now)
+        core.recover(state, within: window)
     }
 
     /// Whether the process has recovered a state and is in no view yet.
-    package var isRecovering: Bool { core.recovery != nil }
+    package var isRecovering: Bool { core.joiner.recovery != nil }
 
     /// Takes the outcome of a write from ``ConsensusOutput/writes``.
     package mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) {
-        core.finishWrite(id, isStored: isStored, now: now)
+        core.enter(now)
+        core.finishWrite(id, isStored: isStored)
     }
 
     /// Makes the component that this process hears the room's primary one, by a person's word.
     ///
     /// For when those who had the weight are gone for good. The view and all after it say `forced`: if
     /// the others come back after all, theirs wins the merge. No effect in a primary component.
-    package mutating func adoptPrimary(now: Instant) { core.adoptPrimary(now: now) }
+    package mutating func adoptPrimary(now: Instant) {
+        core.enter(now)
+        core.adoptPrimary()
+    }
 
     /// Becomes a learner of the room that `process` is in; may be called again with others.
     package mutating func join(via process: ProcessID, now: Instant) {
-        core.join(via: process, now: now)
+        core.enter(now)
+        core.join(via: process)
     }
 
     /// Notes that an authenticated connection with `process` is up.
     package mutating func reachable(_ process: ProcessID, now: Instant) {
-        core.reachable(process, now: now)
+        core.enter(now)
+        core.connect(process)
     }
 
     /// Notes that no connection with `process` is left.
     package mutating func unreachable(_ process: ProcessID, now: Instant) {
-        core.unreachable(process, now: now)
+        core.enter(now)
+        core.disconnect(process)
     }
 
     /// Notes that any authenticated packet came from `process`; cheap.
@@ -97,12 +118,14 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         isBulk: Bool = false,
         now: Instant
     ) {
-        core.heard(process, timeout: timeout, isBulk: isBulk, now: now)
+        core.enter(now)
+        core.recordTraffic(of: process, timeout: timeout, isBulk: isBulk)
     }
 
     /// Takes a message that `process` sent; what does not decode is counted and dropped.
     package mutating func receive(_ bytes: RawSpan, from process: ProcessID, now: Instant) {
-        core.receive(bytes, from: process, now: now)
+        core.enter(now)
+        core.receive(bytes, from: process)
     }
 
     /// Why the bytes are no message, or `nil` if they are one.
@@ -119,26 +142,35 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     ///
     /// Sequences ascend. The answer is the event `.completed` with the ticket.
     package mutating func submit(_ command: Command, now: Instant) throws(SubmitError) -> Ticket {
-        try core.submit(command, now: now)
+        core.enter(now)
+        return try core.submit(command)
     }
 
     /// Asks when the state is fresh enough to be read; the answer is `.readReady`.
     package mutating func read(_ level: ReadLevel, after: Position? = nil, now: Instant) -> Ticket {
-        core.read(level, after: after, now: now)
+        core.enter(now)
+        return core.read(level, after: after ?? .zero)
     }
 
     /// Leaves gracefully; a leader hands over first.
     ///
     /// Ends with `.left`, at the latest after 1 s and a few round trips.
-    package mutating func leave(now: Instant) { core.leave(now: now) }
+    package mutating func leave(now: Instant) {
+        core.enter(now)
+        core.leave(.requested)
+    }
 
     /// Removes a kicked process; only the leader acts on it, so every replica may call it.
     package mutating func expel(_ process: ProcessID, now: Instant) {
-        core.expel(process, now: now)
+        core.enter(now)
+        core.expel(process)
     }
 
     /// Runs every timer due at `now`.
-    package mutating func advance(to now: Instant) { core.advance(to: now) }
+    package mutating func advance(to now: Instant) {
+        core.enter(now)
+        core.tick()
+    }
 
     /// Whether ``advance(to:)`` has anything to do at `now`; else it changes nothing and may be left out.
     package func isDue(at now: Instant) -> Bool { core.isDue(at: now) }
@@ -150,61 +182,78 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// The room's state at ``applied``.
     package var machine: Machine {
-        guard let machine = core.machine as? Machine else {
+        guard let machine = core.context.log.machine as? Machine else {
             preconditionFailure("the machine keeps its type")
         }
         return machine
     }
     /// The room's partition policy, once it is known; before, the one demanded.
-    package var policy: PartitionPolicy { core.policy }
+    package var policy: PartitionPolicy { core.context.log.policy }
     /// Why a write is refused in a component without quorum: the members heard, and how many it takes.
-    package var suspension: SubmitError? { core.role == .suspended ? core.suspension : nil }
+    package var suspension: SubmitError? {
+        role == .suspended ? Quorum.shortage(core.context) : nil
+    }
     /// The configurations that a primary view must outweigh, as far as this process knows.
-    package var required: [PrimaryConfiguration] { core.knownRequired }
+    package var required: [PrimaryConfiguration] { core.context.log.required }
     /// The newest view this process installed.
-    package var view: View? { core.view }
+    package var view: View? { core.context.view }
     /// The leader of ``view``.
-    package var leader: ProcessID? { core.view?.leader }
+    package var leader: ProcessID? { core.context.view?.leader }
     /// When a joiner last made progress: it received part of a snapshot, or installed a view.
-    package var lastJoinProgress: Instant { max(core.lastChunk, core.viewSince) }
+    package var lastJoinProgress: Instant { max(core.joiner.lastChunk, core.context.log.viewSince) }
     /// What this process is.
-    package var role: Role { core.role }
+    package var role: Role { core.context.role }
     /// Whether the view is primary and known to have committed.
-    package var isPrimary: Bool { core.isPrimary }
+    package var isPrimary: Bool { core.context.isPrimary }
     /// Whether the view is known to be installed by its commit quorum.
-    package var isUsable: Bool { core.isUsable }
+    package var isUsable: Bool { core.context.isUsable }
     /// What checkers compare after every step, in one cheap look.
-    package var marks: ConsensusMarks { core.marks }
+    package var marks: ConsensusMarks {
+        ConsensusMarks(
+            role: role,
+            promised: promised,
+            view: core.context.log.epoch,
+            commit: commit,
+            applied: applied,
+            head: head,
+            headHash: headHash,
+            appliedHash: appliedHash
+        )
+    }
     /// Whether a leader that was heard lately, with a quorum behind it, holds this process in its view.
     package var isHeld: Bool { core.hasLiveLeader }
     /// The highest epoch promised.
-    package var promised: Epoch { core.promised }
+    package var promised: Epoch { core.context.log.promised }
     /// The last committed position known.
-    package var commit: Position { core.commitPosition }
+    package var commit: Position { core.context.log.commitPosition }
     /// The last applied position.
-    package var applied: Position { core.appliedPosition }
+    package var applied: Position { core.context.log.applied }
     /// The last position of the log.
-    package var head: Position { core.headPosition }
+    package var head: Position { core.context.log.chain.headPosition }
     /// The hash of the log up to ``head``.
-    package var headHash: Digest { core.headHash }
+    package var headHash: Digest { core.context.log.chain.headHash }
     /// The hash of the log up to ``applied``.
-    package var appliedHash: Digest { core.appliedHash }
+    package var appliedHash: Digest { core.context.log.appliedHash }
     /// The hash at the log's start, which names the lineage; `nil` before the room is known.
-    package var genesis: Digest? { core.genesis }
+    package var genesis: Digest? { core.context.log.genesis }
     /// The member that carries what is sent to `process`, since the direct way is broken.
-    package func relay(to process: ProcessID) -> ProcessID? { core.carrier(to: process) }
+    package func relay(to process: ProcessID) -> ProcessID? {
+        core.context.peers[process.tag].flatMap(core.context.helper)
+    }
     /// Members lost without leaving.
-    package var estranged: [ProcessID] { core.estranged }
+    package var estranged: [ProcessID] { core.context.log.replica.estranged }
     /// The chain's hash at `index`, unless it is compacted away or not there yet.
-    package func hash(at index: UInt64) -> Digest? { core.log.hash(at: index) }
+    package func hash(at index: UInt64) -> Digest? { core.context.log.chain.hash(at: index) }
     /// The entry at `index`, unless it is compacted away or not there yet.
-    package func position(at index: UInt64) -> Position? { core.log.position(at: index) }
+    package func position(at index: UInt64) -> Position? {
+        core.context.log.chain.position(at: index)
+    }
     /// The canonical bytes of the whole replicated state at ``applied``: equal histories, equal bytes.
-    package var snapshot: [UInt8] { core.replica.snapshot(genesis: core.genesis ?? .zero) }
+    package var snapshot: [UInt8] { core.context.log.replica.snapshot(genesis: genesis ?? .zero) }
     /// What waits and what is under way, for people who look into a run.
     package var diagnostics: String { core.diagnostics }
     /// Counters.
-    package var statistics: ConsensusStatistics { core.statistics }
+    package var statistics: ConsensusStatistics { core.context.statistics }
 }
 
 /// The figures of one process that tell whether anything changed; plain numbers, no arrays.

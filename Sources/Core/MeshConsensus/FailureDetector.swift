@@ -6,7 +6,6 @@ struct FailureDetector: Sendable {
     enum Probe { case direct, directAndHelpers }
 
     private static let largestFactor: Double = 12
-    private static let factorLifetime: Duration = .seconds(300)
 
     /// When the process last acted as a member of this view.
     private(set) var lastResponse: Instant
@@ -36,7 +35,7 @@ struct FailureDetector: Sendable {
     ///
     /// A burst can fill a slow link's queue before any round trip shows it. A crash ends the data too.
     func queueAllowance(now: Instant) -> Duration {
-        lastBulk.map { now - $0 < .milliseconds(150) } == true ? .milliseconds(700) : .zero
+        lastBulk.map { now - $0 < Timeout.bulkLifetime } == true ? Timeout.bulkAllowance : .zero
     }
 
     /// Starts watching the process in a new view.
@@ -52,7 +51,9 @@ struct FailureDetector: Sendable {
 
     /// Records any packet from the process, and returns whether it disproves a recent eviction.
     mutating func recordPacket(now: Instant) -> Bool {
-        guard let eviction = evictedAt.take(), now - eviction < .seconds(10) else { return false }
+        guard let eviction = evictedAt.take(), now - eviction < Timeout.falseSuspicion else {
+            return false
+        }
         (factor, raisedAt) = (min(factor * 1.5, Self.largestFactor), now)
         return true
     }
@@ -60,7 +61,7 @@ struct FailureDetector: Sendable {
     /// The multiplier of the detection time, which false suspicions raise and time lowers.
     func caution(now: Instant) -> Double {
         guard factor > 1 else { return 1 }
-        let age: Double = (now - raisedAt).milliseconds / Self.factorLifetime.milliseconds
+        let age: Double = (now - raisedAt).milliseconds / Timeout.cautionLifetime.milliseconds
         return 1 + (factor - 1) * max(1 - age, 0)
     }
 
@@ -71,7 +72,7 @@ struct FailureDetector: Sendable {
         guard probeCount == 0 || now >= nextProbe else { return nil }
         // Answers to faster probes would only lengthen the queue that delays the heartbeat.
         let delay: Duration = slack + queueAllowance(now: now)
-        nextProbe = now + .milliseconds(probeCount < 5 ? 10 : 25) + delay / 8
+        nextProbe = now + (probeCount < 5 ? Timeout.probeBurst : .probeRetry).duration(slack: delay)
         defer { probeCount += 1 }
         return probeCount == 0 || probeCount == 4 || probeCount % 8 == 7
             ? .directAndHelpers : .direct

@@ -86,6 +86,12 @@ struct Log: Sendable {
         baseHash = hash
     }
 
+    /// Creates an empty log that continues a state.
+    init(after state: Replica) { self.init(base: state.applied, hash: state.appliedHash) }
+
+    /// Indexes from the network are below this, so that arithmetic on them cannot overflow.
+    static let indexLimit: UInt64 = 1 << 62
+
     /// The last entry's index.
     var head: UInt64 { base.index &+ UInt64(entries.count) }
     // Each of these projects a field, so that no entry with its arrays is copied.
@@ -128,6 +134,27 @@ struct Log: Sendable {
         entry.hash = digest(link.bytes)
         byteCount += entry.bytes.count
         entries.append(entry)
+    }
+
+    /// Appends those of `others` that continue the log, up to the index `last`.
+    mutating func extend(with others: [Entry], through last: UInt64, digest: ([UInt8]) -> Digest) {
+        for entry in others where entry.position.index == head &+ 1 && head < last {
+            guard accepts(entry) else { return }
+            append(entry, digest: digest)
+        }
+    }
+
+    /// Returns an empty log that continues this one at `index`.
+    func empty(at index: UInt64) -> Log? {
+        guard let position = position(at: index), let hash = hash(at: index) else { return nil }
+        return Log(base: position, hash: hash)
+    }
+
+    /// Returns the last index that both logs share, or this log's base if it lacks the other's.
+    func fork(from other: Log) -> UInt64 {
+        guard holds(other.base.index, other.baseHash) else { return base.index }
+        return other.base.index
+            + UInt64(other.entries.prefix { holds($0.position.index, $0.hash) }.count)
     }
 
     /// Cuts everything after `index`.

@@ -27,6 +27,8 @@ struct MessageHeader: Hashable, Sendable {
     static let known: UInt16 = 0xff00 | forwarded | elided | forced
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
+
+    var diskDelay: Duration { Self.diskDelayUnit * Int(flags >> 8) }
 }
 
 /// What one process tells another.
@@ -185,6 +187,8 @@ extension Message {
         var previousHash: Digest
         var entry: Entry
         var merge: Entry?
+
+        var view: View? { if case .view(let view) = entry.body { view } else { nil } }
 
         /// The last entry's index.
         var head: UInt64 { (merge ?? entry).position.index }

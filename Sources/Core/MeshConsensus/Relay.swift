@@ -57,35 +57,3 @@ struct RelayWindow: Sendable {
         }
     }
 }
-
-/// What one process keeps for messages that take a way through a helper.
-struct Relaying: Sendable {
-    /// The counter of the last RELAY made here.
-    var counter: UInt64 = 0
-    /// By origin; at most ``ConsensusLimits/links``.
-    var windows = TagMap<RelayWindow>()
-    /// By who sent it: kibibytes begun, since `since`.
-    var spent = TagMap<Int>()
-    var since: Instant
-    /// When the broken ways are tried again; distant while there is none.
-    var nextTry = Instant.distantFuture
-
-    /// Between two tries of a broken way.
-    static let retry: Duration = .milliseconds(100)
-    /// For how long one word that I am not heard holds: two tries and a bit.
-    static let hold: Duration = .milliseconds(250)
-    /// Direct probes in vain before a helper is used: a burst of loss is no broken way.
-    static let probes = 5
-
-    /// Whether `tag` may send `bytes` more within this second.
-    mutating func admits(_ tag: UInt64, bytes: Int, limit: Int, now: Instant) -> Bool {
-        if now - since >= .seconds(1) {
-            since = now
-            spent = TagMap()
-        }
-        let units = (spent[tag] ?? 0) + 1 + bytes / 1024
-        guard units <= limit else { return false }
-        spent[tag] = units
-        return true
-    }
-}

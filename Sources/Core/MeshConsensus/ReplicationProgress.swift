@@ -45,7 +45,7 @@ struct ReplicationProgress: Sendable {
     /// Retransmits from the first entry that the follower reports as missing.
     mutating func recordGap(at index: UInt64, timeout: Duration, now: Instant) {
         reportedGap = index
-        guard index > match, now - sentAt > .milliseconds(2) else { return }
+        guard index > match, now - sentAt > Timeout.gapReport else { return }
         rewind(to: index, timeout: timeout, now: now)
     }
 

@@ -40,6 +40,12 @@ struct TagMap<Value: Sendable>: Sendable {
         for place in values.indices { change(tags[place], &values[place]) }
     }
 
+    mutating func removeAll(where isRemoved: (Value) -> Bool) {
+        for place in tags.indices.reversed() where isRemoved(values[place]) {
+            self[tags[place]] = nil
+        }
+    }
+
     func index(of tag: UInt64) -> Int? {
         let place = lowerBound(tag)
         return place < tags.count && tags[place] == tag ? place : nil

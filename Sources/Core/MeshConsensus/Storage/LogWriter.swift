@@ -15,14 +15,11 @@ struct LogWriter: Sendable {
 
     /// The entries that are written before the next snapshot, unless the last one was larger.
     private static let snapshotSpacing: Int = 256 << 10
-    private static let retryInterval: Duration = .milliseconds(250)
 
     /// When to try again; `nil` unless the last write failed.
     private(set) var retryAt: Instant?
     /// Whether the last write took less time than a leader waits before it resends entries.
     private(set) var isFast: Bool = false
-    /// A commit that a follower applies while its disk is busy with the entries that came with it.
-    var deferredCommit: (epoch: Epoch, index: UInt64)?
     private var synced: Mark = Mark()
     private var inFlight: (id: UInt64, mark: Mark, start: Instant)?
     /// The index of the stored snapshot, and the chain's hashes from there on; empty if unknown.
@@ -59,7 +56,7 @@ struct LogWriter: Sendable {
             now < slowest.expiry ? slowest.time : .zero,
             inFlight.map { now - $0.start } ?? .zero
         )
-        return delay < .milliseconds(32) ? .zero : min(delay, .seconds(4))
+        return delay < Timeout.slowWrite ? .zero : min(delay, Timeout.slowestWrite)
     }
 
     /// Keeps a pause of this process from counting as the disk's delay.
@@ -114,11 +111,11 @@ struct LogWriter: Sendable {
     /// Returns `false` if the write is not the one in flight.
     mutating func finish(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
         guard let (expected, mark, start) = inFlight, expected == id else { return false }
-        (inFlight, isFast) = (nil, now - start < .milliseconds(2))
+        (inFlight, isFast) = (nil, now - start < Timeout.fastWrite)
         if now - start >= slowest.time || now >= slowest.expiry {
-            slowest = (now - start, now + .seconds(5) + (now - start) * 20)
+            slowest = (now - start, now + Timeout.slowWriteLifetime + (now - start) * 20)
         }
-        retryAt = isStored ? nil : now + Self.retryInterval
+        retryAt = isStored ? nil : now + Timeout.writeRetry
         // After a failure the disk's contents are uncertain, so the retry replaces all of them.
         if isStored { synced = mark } else { hashes = [] }
         return true

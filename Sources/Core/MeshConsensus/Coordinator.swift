@@ -1,0 +1,887 @@
+import MeshWire
+
+/// Passes each input to the component that it concerns, and carries out what the components return.
+///
+/// This is ``Consensus`` without its generic parameter, so that it is compiled once. The manual's
+/// Consensus page explains the protocol.
+struct Coordinator: Sendable {
+    private(set) var context: Context
+    private(set) var joiner: Joiner
+    private var pipeline: CommandPipeline
+    private var election: Election
+    private var quorum: QuorumWatch
+    private var membership: MembershipManager = MembershipManager()
+    private var server: SnapshotServer = SnapshotServer()
+    private var departure: Departure? { didSet { context.isLeaving = departure != nil } }
+    private var merges: MergeNegotiator
+    private var pendingBranch: PendingBranch = PendingBranch()
+    private var monitor: PeerMonitor
+    private var relays: RelayRouter
+    private var auditor: HeadAuditor
+    /// The deadline that ``poll(into:)`` last returned, and when the timers last ran.
+    private var due: Instant?
+    private var lastTick: Instant
+    /// Whether there was input since the timers ran, and since the last poll.
+    private var hasInput: Bool = true
+    private var isPollDue: Bool = true
+
+    init(_ context: Context) {
+        let now: Instant = context.now
+        (self.context, lastTick, joiner) = (context, now, Joiner(now: now))
+        (pipeline, merges) = (CommandPipeline(now: now), MergeNegotiator(now: now))
+        (election, quorum) = (Election(now: now), QuorumWatch(now: now))
+        (monitor, relays) = (PeerMonitor(now: now), RelayRouter(now: now))
+        auditor = HeadAuditor(now: now)
+    }
+
+    /// Whether a leader with a quorum holds this process, so that it vetoes other proposals.
+    var hasLiveLeader: Bool {
+        guard context.log.isActive, context.log.isMember,
+            !context.peers.isDistrusted(context.log.epoch.proposer)
+        else { return false }
+        guard let hasQuorum = pipeline.leader?.hasQuorum else {
+            return Probing.hearsLeader(context)
+        }
+        return hasQuorum && context.log.isViewCommitted && !context.isLeaving
+    }
+
+    /// One line about the work under way.
+    var diagnostics: String {
+        [
+            pipeline.summary,
+            "promised \(context.log.promised), slack \(context.peers.largestSlack)",
+            membership.summary, election.summary, joiner.summary,
+            merges.peer.map { "negotiating a merge with \($0.tag >> 56)" },
+            context.isLeaving ? "leaving" : nil, "\(context.statistics)",
+        ].compactMap(\.self).joined(separator: "; ")
+    }
+
+    // MARK: Calls of the owner
+
+    /// Moves the clock; call it before every other input.
+    mutating func enter(_ time: Instant) {
+        (hasInput, isPollDue) = (true, true)
+        guard time > context.now else { return }
+        context.advance(to: time)
+        if let due, time > due, time - due > context.configuration.heartbeat * 4 {
+            resumeAfterPause()
+        }
+    }
+
+    mutating func create(isFounding: Bool) {
+        guard context.log.genesis == nil, context.role == .joining else { return }
+        let policy: PartitionPolicy = context.log.policy
+        let genesis: Digest = context.log.genesis(of: context.configuration.room, policy: policy)
+        context.log.start(genesis: genesis, policy: policy, isResumed: !isFounding)
+        // What a resumed room had decided is unknown here, so a majority of it has to be found first.
+        guard isFounding || !policy.isMajority else { return suspend() }
+        perform(
+            election.propose(Proposal(.change, members: [context.newMember], context), &context)
+        )
+    }
+
+    mutating func recover(_ state: RecoveredState, within window: Duration) {
+        context.log.recover(state)
+        election.observe(max(context.log.promised, context.log.chain.headPosition.epoch))
+        election.endWait(now: context.now)
+        pendingBranch.hold(state.header.pendingBranch, until: context.now)
+        pipeline.applyCommitted(&context)
+        context.discardEvents()
+        context.emit(.stateReplaced(context.log.replica.applied))
+        joiner.recover(within: window, context)
+        if joiner.recovery != nil { suspend() }
+    }
+
+    mutating func join(via process: ProcessID) {
+        // As a learner, a suspended leader would replace the view that it still leads.
+        guard joiner.mayJoin(context), !context.isLeading, process.tag != context.me.tag else {
+            return
+        }
+        joiner.add(process, now: context.now)
+        joiner.askNext(&context)
+    }
+
+    mutating func connect(_ process: ProcessID) {
+        guard process.tag != context.me.tag else { return }
+        context.peers.add(process, view: context.view, now: context.now)
+        context.updateLink(process.tag) { $0.connect(process, now: $1) }
+        joiner.didConnect(process, now: context.now)
+    }
+
+    mutating func disconnect(_ process: ProcessID) {
+        if merges.peer == process { merges.fail(&context) }
+        context.peers.disconnect(process, view: context.view)
+    }
+
+    mutating func recordTraffic(of process: ProcessID, timeout: Duration?, isBulk: Bool) {
+        let wasSuspectedFalsely: Bool = context.peers.recordTraffic(
+            of: process,
+            timeout: timeout,
+            isBulk: isBulk,
+            settling: context.configuration.heartbeat,
+            now: context.now
+        )
+        if wasSuspectedFalsely { context.statistics.falseSuspicions += 1 }
+    }
+
+    mutating func submit(_ command: Command) throws(SubmitError) -> Ticket {
+        let ticket: Ticket = try pipeline.enqueue(command, context)
+        drive { $0.tickRequests(&$1) }
+        return ticket
+    }
+
+    mutating func read(_ level: ReadLevel, after position: Position) -> Ticket {
+        drive { $0.read(level, after: position, &$1) }
+    }
+
+    mutating func finishWrite(_ id: UInt64, isStored: Bool) {
+        let wasHalted: Bool = context.log.isHalted
+        guard context.role != .left,
+            context.log.finishWrite(id, isStored: isStored, now: context.now)
+        else { return }
+        guard isStored else { return pipeline.failRequests(with: .noStore, &context) }
+        if wasHalted { resumeAfterPause() }
+        election.didStore(&context)
+        drive { $0.didStore(&$1) }
+    }
+
+    mutating func expel(_ process: ProcessID) { membership.expel(process, &context) }
+
+    mutating func leave(_ reason: LeaveReason) {
+        guard context.role != .left, departure == nil else { return }
+        guard context.log.isMember, !context.log.isHalted, context.view?.members.count ?? 0 > 1
+        else { return end(with: .left(reason)) }
+        if !context.isLeading { election.withdraw() }
+        merges.cancel()
+        pipeline.failRequests(with: .notJoined, &context)
+        departure = Departure(reason: reason, now: context.now)
+        tickDeparture()
+    }
+
+    /// Makes the members that are heard the primary view, whatever was required before.
+    mutating func adoptPrimary() {
+        guard context.log.genesis != nil, context.role != .left, departure == nil,
+            context.role != .joining || context.log.isResumed,
+            !(context.isPrimary && context.isUsable)
+        else { return }
+        let limit: Duration = context.detection.longest
+        let members: [Member] =
+            (context.view?.members ?? []).filter {
+                context.peers[$0.process.tag].map { context.now - $0.lastHeard < limit } ?? false
+            } + [context.view?.member(tag: context.me.tag) ?? context.newMember]
+        let proof: [Epoch] = context.view.map { [$0.epoch] } ?? []
+        propose(Proposal(.suspicion, members: members, proof: proof, force: .primary, context))
+    }
+
+    // MARK: Timers
+
+    func isDue(at time: Instant) -> Bool { hasInput || due.map { $0 <= time } ?? false }
+
+    mutating func tick() {
+        (lastTick, hasInput) = (context.now, false)
+        guard context.role != .left, !context.log.isHalted else { return }
+        drive { $0.commitDeferred(&$1) }
+        guard context.role != .left else { return }
+        monitor.tick(&context)
+        joiner.askNext(&context)
+        tickLeader()
+        tickQuorum()
+        if joiner.recovery == nil { tickFollower() } else { tickRecovery() }
+        if election.isRunning {
+            perform(election.tick(prefersQuorum: joiner.prefersQuorum(context), &context))
+        }
+        perform(joiner.tick(&context))
+        if merges.peer != nil { merges.tick(mergeStatus, &context) }
+        if let branch = pendingBranch.tick(&context) { merge(pending: branch) }
+        Beacons.tick(&context)
+        auditor.tick(&context)
+        relays.tick(&context)
+        drive { $0.tickRequests(&$1) }
+        tickDeparture()
+        assert(context.isLeading == (pipeline.leader != nil))
+        assert(!context.isLeading || context.view?.leader == context.me)
+    }
+
+    mutating func poll(into output: inout ConsensusOutput) -> Instant? {
+        guard exchange(&isPollDue, with: false) else { return due }
+        if context.role != .left {
+            pipeline.flush(&context)
+            if let write = context.log.nextWrite(
+                pendingBranch: pendingBranch.branch,
+                now: context.now
+            ) {
+                context.store(write)
+            }
+        }
+        context.drain(into: &output)
+        pipeline.isFrozen = isFrozen
+        // A deadline in the past would look like a pause.
+        due = deadline.map { max($0, context.now) }
+        return due
+    }
+
+    private var deadline: Instant? {
+        guard context.role != .left else { return nil }
+        if context.log.isHalted { return context.log.writeDeadline }
+        if pipeline.hasDeferredCommit { return context.now }
+        let nextTick: Instant = lastTick + Timeout.tick
+        let isChanging: Bool =
+            context.isLeading && (!context.log.isViewCommitted || membership.hasRequests)
+        if election.isRunning || departure != nil || isChanging { return nextTick }
+        var next: Instant = max(viewDeadline, nextTick)
+        if let leader = pipeline.leader?.deadline(context) {
+            next = min(next, leader, Beacons.deadline(context))
+        }
+        if context.view != nil, context.role != .joining, joiner.recovery == nil {
+            let isWaiting: Bool = !context.isLeading && election.awaitsInstall(context)
+            next = min(next, monitor.nextCheck(isWaiting: isWaiting, context))
+            if !context.isLeading, context.role != .leader {
+                next = min(next, monitor.nextRandomProbe)
+            }
+        }
+        next = min(next, auditor.deadline(context), relays.nextRetry, monitor.nextExpiry)
+        next = min(next, pipeline.requestDeadline(nextTick: nextTick, context))
+        // Work that is due and cannot be done must not make the owner spin.
+        return next < .distantFuture ? max(next, lastTick + Timeout.shortestTick) : nil
+    }
+
+    /// When a catch-up, a merge, a campaign or a learner needs attention.
+    private var viewDeadline: Instant {
+        var next: Instant = min(
+            joiner.deadline(context),
+            merges.deadline(context),
+            pendingBranch.nextOffer
+        )
+        next = min(
+            next,
+            membership.deadline(context),
+            quorum.deadline(promisedAt: election.promisedAt, context)
+        )
+        if let recovery = joiner.recovery { return min(next, recovery.nextCampaign) }
+        guard context.view != nil else { return next }
+        if context.log.promised > context.log.epoch,
+            context.isLeading || election.awaitsInstall(context)
+        {
+            next = min(next, election.installDeadline(context))
+        }
+        if let turn = election.campaignAt { return min(next, turn) }
+        return context.role == .suspended && !joiner.hasContacts ? context.now : next
+    }
+
+    private mutating func tickLeader() {
+        guard context.isLeading, let view = context.view else { return }
+        drive { $0.tickLeader(&$1) }
+        membership.tick(&context)
+        guard !election.isRunning, joiner.target == nil,
+            let suspects = pipeline.leader?.suspects(&context)
+        else { return }
+        // A leader that has promised another view waits for it, because its own would undo that one.
+        let now: Instant = context.now
+        let hasPromisedAway: Bool = context.log.promised > view.epoch
+        guard departure == nil, !hasPromisedAway || now > election.installDeadline(context) else {
+            return
+        }
+        let wantsChange: Bool =
+            hasPromisedAway || membership.isChangeDue(now: now)
+            || pipeline.leader?.needsNewView(context) == true
+        guard !suspects.isEmpty || wantsChange && membership.mayChangeView(now: now) else { return }
+        // Without a quorum, an attempt would only raise the epoch.
+        guard
+            !context.log.needsMajority
+                || now >= election.campaignAt ?? .zero
+                    && Quorum.isPossible(with: Quorum.heard(context), context)
+        else { return }
+        propose(membership.proposal(after: view, without: suspects, context))
+    }
+
+    private mutating func tickFollower() {
+        guard let view = context.view, context.role == .member || context.role == .suspended,
+            !context.isLeading
+        else { return }
+        monitor.probeRandomMember(&context)
+        guard !election.isRunning, joiner.target == nil else { return }
+        guard context.log.isMember else {
+            // The log was learned, but its leader has not admitted this process.
+            if context.log.needsMajority {
+                if !joiner.hasContacts, let leader = view.leader { rejoin(via: leader) }
+            } else if context.now - context.log.viewSince > Timeout.admission {
+                campaign(with: [])
+            }
+            return
+        }
+        guard let leader = view.leader, !election.awaitsInstall(context) else { return }
+        let isSuspected: Bool =
+            Probing.watch(leader, vouching: context.timeout(.vouching, for: leader), &context)
+            || context.role == .suspended && !joiner.hasContacts
+            || context.peers.isDistrusted(leader.tag)
+        guard election.takeTurn(against: leader, isSuspected: isSuspected, context) else { return }
+        campaign(with: view.members.filter { $0.process != leader })
+    }
+
+    private mutating func tickRecovery() {
+        let mayCampaign: Bool =
+            !election.isRunning && context.now >= election.installDeadline(context)
+        if let members = joiner.tickRecovery(mayCampaign: mayCampaign, &context) {
+            campaign(with: members)
+        }
+    }
+
+    private mutating func tickQuorum() {
+        switch quorum.tick(
+            leadsQuorum: pipeline.leader?.hasQuorum == true,
+            election: election,
+            context
+        ) {
+        case nil: break
+        case .suspend: suspend()
+        case .startBranch: campaign(with: context.view?.members ?? [], force: .survivor)
+        case .continueBranch: context.become(.member)
+        case .resume:
+            joiner.stopJoining()
+            context.become(context.isLeading && context.log.isViewCommitted ? .leader : .member)
+            drive { $0.retryRequests(&$1) }
+        }
+    }
+
+    private mutating func tickDeparture() {
+        guard var running = departure, context.view != nil else { return }
+        let successors: [ProcessID]? =
+            election.isRunning ? nil : pipeline.leader?.successors(context)
+        if running.tick(successors: successors, &context) {
+            end(with: .left(running.reason))
+        } else {
+            departure = running
+        }
+    }
+
+    /// Discounts the silence of all peers, because this process could not listen.
+    private mutating func resumeAfterPause() {
+        let now: Instant = context.now
+        context.statistics.pauses += 1
+        context.peers.resume(now: now)
+        context.log.resume(now: now)
+        pipeline.resume(now: now)
+        election.resume(now: now)
+        joiner.resume(now: now)
+        merges.cancel()
+        due = nil
+    }
+
+    // MARK: Messages
+
+    mutating func receive(_ bytes: RawSpan, from process: ProcessID) {
+        guard context.role != .left, !context.log.isHalted else { return }
+        guard let (header, message) = try? Message.decode(bytes) else {
+            return context.statistics.malformed += 1
+        }
+        guard admit(message, header, from: process) else {
+            return Beacons.dismiss(process, header: header, &context)
+        }
+        context.statistics.received += 1
+        context.peers.add(process, view: context.view, now: context.now)
+        if process.isDurable {
+            context.peers.update(process.tag) { $0.diskDelay = header.diskDelay }
+        }
+        dispatch(message, header, from: process, isRelayed: false)
+    }
+
+    private mutating func receive(_ relay: Message.Relay, through helper: ProcessID) {
+        guard let origin = relays.receive(relay, from: helper, &context) else { return }
+        guard let (header, message) = try? Message.decode(relay.inner.raw) else {
+            return context.statistics.malformed += 1
+        }
+        if case .relay = message { return context.statistics.relaysRefused += 1 }
+        guard admit(message, header, from: origin) else { return }
+        relays.didAccept(relay, from: origin, through: helper, &context)
+        dispatch(message, header, from: origin, isRelayed: true)
+    }
+
+    /// Returns whether a header names the right sender, receiver and room.
+    private mutating func admit(
+        _ message: Message,
+        _ header: MessageHeader,
+        from process: ProcessID
+    ) -> Bool {
+        let isOfRoom: Bool =
+            switch message {
+            case .join: header.roomTag == 0 || header.roomTag == context.log.roomTag
+            case .offer, .leaveAnswer, .kicked:
+                context.log.genesis == nil || header.roomTag == context.log.roomTag
+            default: context.log.genesis != nil && header.roomTag == context.log.roomTag
+            }
+        let isValid: Bool =
+            isOfRoom && header.sender == process.tag && process.tag != 0
+            && process.tag != context.me.tag && header.receiver == context.me.tag
+            && !context.log.replica.isBuried(process.tag) && !election.isTooHigh(header.epoch)
+        if !isValid { context.statistics.misdirected += 1 }
+        return isValid
+    }
+
+    /// Handles the messages that need not come from the current view.
+    private mutating func dispatch(
+        _ message: Message,
+        _ header: MessageHeader,
+        from process: ProcessID,
+        isRelayed: Bool
+    ) {
+        let (epoch, now): (Epoch, Instant) = (header.epoch, context.now)
+        context.peers.update(process.tag) {
+            if $0.recordPacket(isDirect: !isRelayed, now: now) {
+                context.statistics.falseSuspicions += 1
+            }
+        }
+        election.observe(epoch)
+        switch message {
+        case .prevote:
+            election.receivePrevote(
+                for: epoch,
+                from: process,
+                hasLiveLeader: hasLiveLeader,
+                &context
+            )
+        case .would(let vote):
+            let prefersQuorum: Bool = joiner.prefersQuorum(context)
+            perform(
+                election.receive(
+                    vote,
+                    for: epoch,
+                    from: process,
+                    prefersQuorum: prefersQuorum,
+                    &context
+                )
+            )
+        case .prepare(let prepare):
+            perform(
+                election.receive(
+                    prepare,
+                    of: epoch,
+                    from: process,
+                    hasLiveLeader: hasLiveLeader,
+                    &context
+                )
+            )
+        case .promise(let promise):
+            perform(election.receive(promise, of: epoch, from: process, &context))
+        case .reject(let promised, let isVeto):
+            perform(
+                election.receiveReject(
+                    of: epoch,
+                    promised: promised,
+                    isVeto: isVeto,
+                    from: process,
+                    &context
+                )
+            )
+        case .install(let install): receive(install, of: epoch, from: process)
+        case .installed(let index, let hash):
+            guard epoch == context.log.epoch else { break }
+            updateLeader {
+                $0.receiveInstalled(Message.Head(index: index, hash: hash), from: process, &$1)
+            }
+        case .offer(.manifest) where election.isFetching(from: process):
+            perform(election.receive(fetched: nil, from: process, &context))
+        case .entries(let batch) where election.isFetching(from: process):
+            perform(election.receive(fetched: batch, from: process, &context))
+        case .offer, .entries, .chunk:
+            perform(joiner.receive(message, header: header, from: process, &context))
+        case .join(let join): receive(join, from: process)
+        case .chunkRequest(let request):
+            pipeline.recordProgress(of: process, now: now)
+            membership.recordProgress(of: process, now: now)
+            server.receive(request, from: process, &context)
+        case .fetch(let first, let hash):
+            guard first > 0, context.view != nil else { break }
+            pipeline.recordProgress(of: process, now: now)
+            server.receiveFetch(
+                after: Message.Head(index: first - 1, hash: hash),
+                from: process,
+                &context
+            )
+        case .propose(let floor, let command):
+            let isForwarded: Bool = header.flags & MessageHeader.forwarded != 0
+            drive {
+                $0.receivePropose(
+                    command,
+                    floor: floor,
+                    isForwarded: isForwarded,
+                    from: process,
+                    &$1
+                )
+            }
+        case .reply(let reply): pipeline.receive(reply, &context)
+        case .leave: membership.receiveLeave(of: process, context)
+        case .leaveAnswer: if let reason = departure?.reason { end(with: .left(reason)) }
+        case .kicked: receiveKicked(in: epoch, from: process)
+        case .ended: break
+        case .beacon(let beacon): receive(beacon, from: process)
+        case .mergeOffer(let offer): merges.receive(offer, from: process, mergeStatus, &context)
+        case .branch(let branch) where branch.nonce == 0 && context.view?.contains(process) == true:
+            merge(pending: branch)
+        case .branch(let branch):
+            if !election.isRunning, let proposal = merges.receive(branch, from: process, &context) {
+                propose(proposal)
+            }
+        case .mergeEnd(let nonce, _):
+            if !election.isRunning { merges.receiveBusy(nonce, from: process, &context) }
+        case .head(let head): auditor.receive(head, &context)
+        case .relay(let relay): receive(relay, through: process)
+        case _ where epoch == context.view?.epoch && context.view?.rank(of: process.tag) != nil:
+            dispatchInView(message, header, from: process, isRelayed: isRelayed)
+        case .heartbeat(let heartbeat)
+        where epoch == joiner.target && epoch == context.log.promised:
+            // The answer keeps this process in the promised view while it catches up.
+            Follower.answer(heartbeat, from: process, epoch: epoch, &context)
+        case .probe(let probe) where probe.target == context.me.tag:
+            merges.receiveKeepAlive(probe.nonce, from: process, now: now)
+            monitor.answer(
+                probe,
+                from: process,
+                isRelayed: isRelayed,
+                hasQuorum: pipeline.leader?.hasQuorum,
+                &context
+            )
+        default: Beacons.answer(process, &context)
+        }
+    }
+
+    private mutating func dispatchInView(
+        _ message: Message,
+        _ header: MessageHeader,
+        from process: ProcessID,
+        isRelayed: Bool
+    ) {
+        let isFromLeader: Bool = process.tag == header.epoch.proposer
+        if isFromLeader { context.peers.recordResponse(of: process, now: context.now) }
+        switch message {
+        case .heartbeat(let heartbeat) where isFromLeader:
+            if heartbeat.hasQuorum, !joiner.hasContacts { quorum.recordQuorum(now: context.now) }
+            drive { $0.receive(heartbeat, from: process, &$1) }
+        case .append(let append) where isFromLeader:
+            drive {
+                $0.receive(
+                    append,
+                    isElided: header.flags & MessageHeader.elided != 0,
+                    from: process,
+                    &$1
+                )
+            }
+        case .handover(let successor, _) where isFromLeader && successor == context.me.tag:
+            guard let view = context.view, context.log.isActive, !election.isRunning,
+                departure == nil
+            else { break }
+            let members: [Member] = view.members.filter { $0.process != process }
+            let gone: [ProcessID] = [process]
+            propose(
+                Proposal(
+                    .handover,
+                    members: members,
+                    leavers: gone,
+                    departed: gone,
+                    proof: [view.epoch],
+                    context
+                )
+            )
+        case .heartbeatAnswer(let answer) where context.isLeading:
+            election.observe(answer.promised)
+            drive { $0.receive(answer: answer, from: process, &$1) }
+        case .acknowledgment(let index, let stored):
+            updateLeader { $0.acknowledge(index, stored: stored, from: process, &$1) }
+        case .missing(let ranges):
+            if let index = ranges.first?.lowerBound {
+                pipeline.receiveGap(at: index, from: process, &context)
+            }
+        case .readIndex(let nonce): drive { $0.admitRead(nonce, of: process, &$1) }
+        case .readAnswer(let nonce, let position):
+            pipeline.confirmRead(nonce, at: position, &context)
+        case .probeRequest(let probe) where probe.target != context.me.tag:
+            monitor.receiveRequest(probe, from: process, &context)
+        case .probe(let probe), .probeRequest(let probe):
+            monitor.answer(
+                probe,
+                from: process,
+                isRelayed: isRelayed,
+                hasQuorum: pipeline.leader?.hasQuorum,
+                &context
+            )
+        case .probeAnswer(let answer):
+            if answer.target == process.tag { pipeline.recordResponse(of: process, &context) }
+            guard monitor.receiveAnswer(answer, from: process, isRelayed: isRelayed, &context)
+            else { break }
+            relays.consider(process, for: answer.target, isElecting: election.isRunning, &context)
+        default: break
+        }
+    }
+
+    private mutating func receive(_ join: Message.Join, from process: ProcessID) {
+        guard context.log.isMember, !context.peers.isDistrusted(process.tag) else { return }
+        let isCommitted: Bool = context.log.isViewCommitted
+        if context.view?.contains(process) == true
+            || !isCommitted && pipeline.leader?.isOutsideVoter(process) == true
+        {
+            // The view may need this process's vote in order to commit.
+            pipeline.recordProgress(of: process, now: context.now)
+            server.offer(for: join, to: process, &context)
+        } else if !context.isLeading {
+            joiner.redirect(process, &context)
+        } else if isCommitted, departure == nil, membership.admit(join, of: process, &context) {
+            server.teach(join, to: process, &context)
+        }
+    }
+
+    private mutating func receive(
+        _ install: Message.Install,
+        of epoch: Epoch,
+        from leader: ProcessID
+    ) {
+        guard let next = election.accept(install, of: epoch, from: leader, &context) else { return }
+        guard context.view?.epoch != epoch else {
+            // A learner may have received the view's entry before this message.
+            if joiner.isLearning(from: leader), next.contains(context.me) {
+                if let merge = install.merge, context.log.chain.accepts(merge) {
+                    context.log.append(merge)
+                }
+                adopt(next)
+                if context.log.isViewCommitted { context.emit(.viewUsable(next)) }
+            }
+            return election.sendInstalled(to: leader, &context)
+        }
+        // A learner that has followed the log past this view has left it behind.
+        guard !context.log.policy.isMajority || context.log.epoch < epoch else { return }
+        election.extendWait(now: context.now)
+        guard joiner.target != epoch else { return }
+        let start: UInt64 = install.previous.index
+        guard context.log.chain.holds(start, install.previousHash),
+            start >= context.log.replica.applied.index
+        else { return joiner.catchUp(to: install, from: leader, &context) }
+        context.discard(after: start, for: DiscardTracker.Branch(install: install))
+        context.log.truncate(after: start)
+        follow(install, of: leader)
+    }
+
+    private mutating func receiveKicked(in epoch: Epoch, from process: ProcessID) {
+        if context.view?.contains(process) == true {
+            if process.tag == context.log.epoch.proposer { end(with: .left(.kicked)) }
+        } else if context.isLeading, epoch.proposer == process.tag {
+            // Another branch has removed this process, and will not merge with one that it leads.
+            leave(.kicked)
+        }
+    }
+
+    private mutating func receive(_ beacon: Message.Beacon, from process: ProcessID) {
+        guard beacon.epoch.proposer == process.tag, !context.peers.isDistrusted(process.tag) else {
+            return
+        }
+        let promised: Epoch = context.log.promised
+        // Beacons go only to non-members, so the promised view was formed without this process.
+        if joiner.recovery != nil, process.tag == promised.proposer, beacon.epoch >= promised {
+            election.endWait(now: context.now)
+        }
+        let isForced: Bool = context.view?.forced == true
+        if context.log.needsMajority, context.role == .suspended || beacon.isPrimary {
+            // A forced view and one that a quorum has formed are two branches, and have to merge.
+            if beacon.isPrimary ? isForced : context.view != nil {
+                if context.role == .suspended { return quorum.hurry(context) }
+            } else if !beacon.isPrimary || beacon.epoch > context.log.epoch {
+                return rejoin(via: process)
+            }
+        }
+        guard let view = context.view, context.log.isMember else { return }
+        if view.rank(of: process.tag) != nil {
+            let isDropped: Bool = process == view.leader && beacon.epoch > max(view.epoch, promised)
+            if isDropped, !context.log.needsMajority { campaign(with: []) }
+        } else if !context.log.needsMajority || !beacon.isPrimary || isForced,
+            merges.mayStart(mergeStatus, now: context.now), context.peers.isReachable(process)
+        {
+            merges.start(with: process, mergeStatus, &context)
+        }
+    }
+
+    // MARK: Actions
+
+    private var isFrozen: Bool { election.isRunning || merges.verdict == .lost }
+
+    private var mergeStatus: MergeNegotiator.Status {
+        let isSteady: Bool =
+            pipeline.leader?.hasQuorum == true && !election.isRunning && departure == nil
+            && context.isUsable
+        return MergeNegotiator.Status(isElecting: election.isRunning, isSteady: isSteady)
+    }
+
+    /// Runs a step of the pipeline, which may commit the view or apply this process's removal.
+    @inline(__always) private mutating func drive<Value>(
+        _ step: (inout CommandPipeline, inout Context) -> Value
+    ) -> Value {
+        let wasCommitted: Bool = context.log.isViewCommitted
+        pipeline.isFrozen = isFrozen
+        let value: Value = step(&pipeline, &context)
+        if context.role == .left {
+            stop()
+        } else if !wasCommitted, context.log.isViewCommitted, context.log.isMember {
+            merges.didCommitView()
+            context.peers.hurryBeacons(now: context.now)
+        }
+        return value
+    }
+
+    private mutating func updateLeader(_ body: (inout Leader, inout Context) -> Bool) {
+        drive { $0.updateLeader(&$1, body) }
+    }
+
+    private mutating func perform(_ actions: [Election.Action]) {
+        for action in actions {
+            switch action {
+            case .stopCatchUp: joiner.stopCatchUp()
+            case .stopInstalling:
+                if joiner.target != nil || !joiner.mayJoin(context) { joiner.stopCatchUp() }
+            case .abandoned: if merges.verdict == .won { merges.fail(&context) }
+            case .rejoin(let process): rejoin(via: process)
+            case .lead(let install, let proposal):
+                guard let view = install.view else { break }
+                adopt(view)
+                pipeline.lead(
+                    Leader(view, install: install, outside: proposal.outside, &context),
+                    &context
+                )
+                server.push(before: view, promises: proposal.promises, &context)
+                drive { $0.updateCommit(&$1) }
+            }
+        }
+    }
+
+    private mutating func perform(_ actions: [CatchUp.Action]) {
+        for action in actions {
+            switch action {
+            case .cancel, .redirect, .restored: break
+            case .diverge: quorum.hurry(context)
+            case .learned(let epoch): election.withdraw(below: epoch)
+            case .otherRoom: if context.role == .joining { end(with: .refused(.otherRoom)) }
+            case .refused(let refusal):
+                if context.role == .joining || joiner.prefersQuorum(context) {
+                    end(with: .refused(refusal))
+                } else if refusal == .buried {
+                    end(with: .left(.kicked))
+                }
+            case .switchBranch(let log, let base, let install, let leader):
+                let branch: DiscardTracker.Branch = .init(
+                    replica: base,
+                    entries: log.entries,
+                    install: install
+                )
+                context.discard(after: context.log.chain.fork(from: log), for: branch)
+                if let base, install.merge != nil { pendingBranch.keep(leavingFor: base, context) }
+                context.log.switchBranch(
+                    to: log,
+                    base: base,
+                    showsOldState: context.role != .joining
+                )
+                follow(install, of: leader)
+            case .switchState(let replica, let install, let leader):
+                guard let view = replica.view else { break }
+                context.discard(
+                    after: context.log.chain.base.index,
+                    for: .init(replica: replica, install: install)
+                )
+                context.log.restore(replica, isLearner: false)
+                context.emit(.stateReplaced(replica.applied))
+                if let merge = install.merge, let record = install.mergeRecord {
+                    context.emit(.merged(record.report(at: merge.position)))
+                }
+                adopt(view)
+                context.emit(.viewUsable(view))
+                election.sendInstalled(to: leader, &context)
+            }
+        }
+    }
+
+    // MARK: Changing views
+
+    private mutating func campaign(with others: [Member], force: Proposal.Force = .none) {
+        guard !election.isRunning, departure == nil, context.role != .left else { return }
+        let members: [Member] =
+            others + (others.contains { $0.process == context.me } ? [] : [context.newMember])
+        merges.cancel()
+        context.statistics.attempts += 1
+        let proposal: Proposal = Proposal(.suspicion, members: members, force: force, context)
+        perform(election.campaign(proposal, prefersQuorum: joiner.prefersQuorum(context), &context))
+    }
+
+    private mutating func propose(_ proposal: Proposal) {
+        membership.didPropose()
+        if proposal.reason != .merge { merges.cancel() }
+        context.statistics.attempts += 1
+        perform(election.propose(proposal, &context))
+    }
+
+    private mutating func merge(pending branch: Message.Branch) {
+        guard merges.mayStart(mergeStatus, now: context.now) else { return }
+        if let proposal = PendingBranch.proposal(for: branch, context) { propose(proposal) }
+    }
+
+    /// Writes another leader's view at the end of the log, and confirms it.
+    private mutating func follow(_ install: Message.Install, of leader: ProcessID) {
+        guard let view = install.view else { return }
+        context.log.append(install.entry)
+        if let merge = install.merge { context.log.append(merge) }
+        adopt(view)
+        election.sendInstalled(to: leader, &context)
+        if view.departed.contains(context.me), departure == nil { end(with: .left(.kicked)) }
+    }
+
+    /// Makes a view current; every component drops the work that belonged to the last one.
+    private mutating func adopt(_ view: View) {
+        let (old, isMember): (View?, Bool) = (context.view, view.contains(context.me))
+        context.log.install(view, now: context.now)
+        context.statistics.views += 1
+        pipeline.didInstallView(&context)
+        election.didInstallView()
+        quorum.recordQuorum(now: context.now)
+        joiner.didInstall(isMember: isMember)
+        membership.didInstall(view, context)
+        merges.cancel()
+        auditor.didInstallView(now: context.now)
+        monitor.didInstall(view, after: old, &context)
+        context.emit(.viewInstalled(view))
+        if old == nil || old?.leader != view.leader { context.emit(.leaderChanged(view.leader)) }
+        if !isMember, context.log.policy.isMajority, departure == nil,
+            !view.departed.contains(context.me)
+        {
+            // The view needed only this process's vote. Having voted, even a joiner must keep its log.
+            if let leader = view.leader { rejoin(via: leader) }
+            suspend()
+        } else if isMember || context.role == .leader {
+            context.become(.member)
+        }
+        drive { $0.retryRequests(&$1) }
+    }
+
+    /// Asks to be admitted to a later primary view that goes on without this process.
+    private mutating func rejoin(via process: ProcessID) {
+        guard departure == nil, context.role != .left, process.tag != context.me.tag else { return }
+        context.peers.leaderHasQuorum = false
+        quorum.forgetQuorum()
+        guard context.role != .suspended || !joiner.knows(process) else { return }
+        pipeline.resign(&context)
+        membership.resign()
+        election.cancel()
+        merges.cancel()
+        if context.role != .joining { suspend() }
+        joiner.add(process, now: context.now)
+    }
+
+    private mutating func suspend() {
+        guard context.become(.suspended) else { return }
+        quorum.didSuspend(context)
+        pipeline.refuseReads(&context)
+    }
+
+    private mutating func end(with event: ConsensusEvent) { drive { $0.end(with: event, &$1) } }
+
+    /// Drops all work, because this process has left.
+    private mutating func stop() {
+        (membership, departure) = (MembershipManager(), nil)
+        election.cancel()
+        merges.cancel()
+        joiner.stopCatchUp()
+        joiner.stopJoining()
+    }
+}

@@ -1,0 +1,316 @@
+import MeshWire
+
+/// Takes a proposal through its phases: pre-vote, prepare, and fetching the best log.
+struct Candidate: Sendable {
+    /// What the election has to do next.
+    enum Step {
+        case wait
+        /// Choose a higher epoch, and call ``Candidate/prepare(_:)``.
+        case prepare
+        case abandon
+        /// Abandon for lack of a quorum.
+        case backOff
+        /// Abandon, because a member still hears the leader.
+        case yield
+        /// A later primary view goes on without this process.
+        case rejoin(via: ProcessID)
+        /// The view's entry is in the log.
+        case lead(Message.Install)
+    }
+
+    private enum Phase: Equatable {
+        case prevoting, preparing
+        case fetching(from: ProcessID)
+        case waiting(until: Instant)
+    }
+
+    private static let tryLimit: Int = 12
+
+    private(set) var proposal: Proposal
+    private(set) var epoch: Epoch = .zero
+    private var phase: Phase = .prevoting
+    private var phaseSince: Instant
+    private var resendAt: Instant
+    private var prevotes: [UInt64] = []
+    /// The entries that the best promiser has and this process lacks.
+    private var fetched: Log?
+    private var tries: Int = 0
+
+    init(_ proposal: Proposal, now: Instant) {
+        (self.proposal, phaseSince, resendAt) = (proposal, now, now)
+    }
+
+    var summary: String { "attempt \(epoch) \(phase) members \(proposal.members.count)" }
+
+    func isFetching(from process: ProcessID) -> Bool { phase == .fetching(from: process) }
+
+    /// Restarts the phase's timeout after a pause of this process.
+    mutating func resume(now: Instant) { phaseSince = now }
+
+    /// Resends what is due; `wanted` is the epoch that a pre-vote asks about.
+    mutating func tick(wanted: Epoch, prefersQuorum: Bool, _ context: inout Context) -> Step {
+        switch phase {
+        case .prevoting: return prevote(wanted, prefersQuorum: prefersQuorum, &context)
+        case .preparing: return collectPromises(&context)
+        case .waiting(let until): return context.now >= until ? .prepare : .wait
+        case .fetching(let source):
+            if context.now - phaseSince > context.timeout(.logFetch, for: source) {
+                return retry(without: [source.tag])
+            }
+            return context.now >= resendAt ? fetch(from: source, &context) : .wait
+        }
+    }
+
+    // MARK: Pre-vote
+
+    /// Takes a pre-vote, and returns `nil` if the candidate should tick now.
+    mutating func receive(
+        _ vote: Message.Would,
+        from process: ProcessID,
+        prefersQuorum: Bool,
+        _ context: Context
+    ) -> Step? {
+        guard phase == .prevoting else { return .wait }
+        if vote.yes {
+            guard proposal.asked.contains(process) else { return .wait }
+            if !prevotes.contains(process.tag) { prevotes.append(process.tag) }
+        } else if vote.lastView == context.view?.epoch || prefersQuorum && vote.lastView != .zero {
+            return .yield
+        } else if proposal.needsMajority(context), vote.lastView > context.log.epoch {
+            return .rejoin(via: process)
+        } else {
+            // The voter is in another view, so one of the two was dropped.
+            proposal.removeMembers { $0 == process }
+        }
+        return nil
+    }
+
+    private mutating func prevote(
+        _ wanted: Epoch,
+        prefersQuorum: Bool,
+        _ context: inout Context
+    ) -> Step {
+        let awaited: [ProcessID] = proposal.asked.filter {
+            $0 != context.me && !prevotes.contains($0.tag)
+                && !isSilent($0, for: Timeout.prevote, context)
+        }
+        let members: [ProcessID] = awaited.filter { !proposal.outside.contains($0) }
+        let needsQuorum: Bool =
+            proposal.force == .none && (context.log.needsMajority || prefersQuorum)
+        let mayForm: Bool =
+            !needsQuorum || Quorum.isPossible(with: prevotes, or: proposal.outside, context)
+        if mayForm, members.isEmpty {
+            proposal.removeMembers { $0 != context.me && !prevotes.contains($0.tag) }
+            return .prepare
+        }
+        guard !awaited.isEmpty else { return .backOff }
+        guard takeResend(context) else { return .wait }
+        // Members seldom talk to each other, so a broken path between them may be unknown.
+        if context.now - phaseSince >= context.timeout(.electionResend) {
+            for process in members { Probing.askHelpers(for: process, &context) }
+        }
+        // The suspected leader is asked too, and may object.
+        for process in awaited + [context.view?.leader].compactMap(\.self)
+        where process != context.me {
+            context.send(.prevote(head: context.log.chain.headPosition), to: process, epoch: wanted)
+        }
+        return .wait
+    }
+
+    // MARK: Prepare
+
+    /// Asks for promises of the epoch that this process has just promised itself.
+    mutating func prepare(_ context: inout Context) -> Step {
+        assert(context.log.promised > epoch && context.log.promised.proposer == context.me.tag)
+        (epoch, fetched, tries) = (context.log.promised, nil, tries + 1)
+        enter(.preparing, now: context.now)
+        proposal.restart(context)
+        return collectPromises(&context)
+    }
+
+    mutating func receive(
+        _ promise: Message.Promise,
+        from process: ProcessID,
+        _ context: inout Context
+    ) -> Step {
+        guard phase == .preparing, proposal.asked.contains(process),
+            promise.head.index < Log.indexLimit
+        else { return .wait }
+        proposal.record(promise, of: process, context)
+        return collectPromises(&context)
+    }
+
+    /// Takes a refusal; a veto means that its sender still hears a leader.
+    mutating func receiveReject(
+        isVeto: Bool,
+        from process: ProcessID,
+        _ context: inout Context
+    ) -> Step {
+        guard phase == .preparing else { return .wait }
+        let pause: Duration
+        if !isVeto {
+            guard tries < Self.tryLimit else { return .abandon }
+            pause =
+                (context.configuration.stagger + context.peers.largestSlack / 2)
+                * (context.rank + 1) + context.random.duration(in: .zero...Timeout.rejectionJitter)
+        } else if proposal.force == .primary, tries < Self.tryLimit {
+            // The member may not have noticed that its leader is gone, and nobody repeats an adoption.
+            pause = Timeout.vetoedAdoption
+        } else if proposal.reason == .suspicion {
+            return .abandon
+        } else if proposal.outside.contains(process) {
+            proposal.removeOutsider(process)
+            return collectPromises(&context)
+        } else {
+            return retry(without: [process.tag])
+        }
+        enter(.waiting(until: context.now + pause), now: context.now)
+        return .wait
+    }
+
+    private mutating func collectPromises(_ context: inout Context) -> Step {
+        let asked: [ProcessID] = proposal.asked
+        let missing: [ProcessID] = asked.filter { proposal.promises[$0.tag] == nil }
+        let timeout: Duration = proposal.isTakeover ? Timeout.promise : context.detection.longest
+        let silent: [ProcessID] = missing.filter {
+            let isDistant: Bool = proposal.outside.contains($0) || !context.hasRoute(to: $0)
+            return isSilent($0, for: isDistant ? Timeout.outsidePromise : timeout, context)
+        }
+        let quorum: [UInt64]? = proposal.quorum(context)
+        if missing.allSatisfy({
+            proposal.outside.contains($0) && silent.contains($0)
+                || quorum != nil && !proposal.awaits($0)
+        }) {
+            guard context.log.isPromiseStored else { return .wait }
+            return quorum.map { chooseLog(of: $0, &context) } ?? .backOff
+        }
+        let dropped: [ProcessID] = silent.filter { !proposal.outside.contains($0) }
+        if !dropped.isEmpty {
+            guard proposal.endsWithQuorum(context) else {
+                return retry(without: dropped.map(\.tag))
+            }
+            proposal.demote(dropped)
+            return collectPromises(&context)
+        }
+        guard takeResend(context) else { return .wait }
+        let prepare: Message.Prepare = Message.Prepare(
+            tags: asked.map(\.tag).sorted(),
+            head: context.log.chain.headPosition,
+            reason: proposal.reason,
+            proof: proposal.proof
+        )
+        for process in missing { context.send(.prepare(prepare), to: process, epoch: epoch) }
+        return .wait
+    }
+
+    // MARK: Fetching the best log
+
+    mutating func receive(
+        _ batch: Message.Append,
+        from source: ProcessID,
+        _ context: inout Context
+    ) -> Step {
+        guard let goal = proposal.promises[source.tag], var log = fetched.take() else {
+            return .wait
+        }
+        let before: UInt64 = log.head
+        if batch.previous > log.base.index || log.holds(batch.previous, batch.previousHash) {
+            log.extend(with: batch.entries, through: goal.head.index, digest: context.log.digest)
+        }
+        fetched = log
+        if log.head == goal.head.index {
+            return log.headHash == goal.headHash ? finish(&context) : retry(without: [source.tag])
+        }
+        guard log.head > before else { return .wait }
+        phaseSince = context.now
+        return fetch(from: source, &context)
+    }
+
+    /// Handles a source whose log does not continue this one.
+    ///
+    /// With a quorum, its log replaces the uncommitted entries here. Otherwise it is another branch.
+    mutating func diverge(from source: ProcessID, _ context: inout Context) -> Step {
+        guard proposal.endsWithQuorum(context),
+            let start = context.log.chain.empty(at: context.log.commit), fetched?.base != start.base
+        else { return retry(without: [source.tag]) }
+        fetched = start
+        let isComplete: Bool = proposal.promises[source.tag]?.head == start.base
+        return isComplete ? finish(&context) : fetch(from: source, &context)
+    }
+
+    private mutating func chooseLog(of quorum: [UInt64], _ context: inout Context) -> Step {
+        let endsWithQuorum: Bool = proposal.endsWithQuorum(context)
+        if endsWithQuorum { proposal.restrict(to: quorum, view: context.view) }
+        // A leader has the longest log of its branch, but another may have led the only one since.
+        guard endsWithQuorum || proposal.isTakeover else { return finish(&context) }
+        var best: (tag: UInt64, view: Epoch, head: UInt64) = (
+            context.me.tag, context.log.epoch, context.log.head
+        )
+        for (tag, promise) in zip(proposal.promises.tags, proposal.promises.values)
+        where (promise.lastView, promise.head.index) > (best.view, best.head) {
+            best = (tag, promise.lastView, promise.head.index)
+        }
+        guard best.tag != context.me.tag,
+            let source = proposal.asked.first(where: { $0.tag == best.tag })
+        else { return finish(&context) }
+        enter(.fetching(from: source), now: context.now)
+        guard best.head > context.log.head else { return diverge(from: source, &context) }
+        fetched = context.log.chain.empty(at: context.log.head)
+        return fetch(from: source, &context)
+    }
+
+    private mutating func fetch(from source: ProcessID, _ context: inout Context) -> Step {
+        guard let fetched else { return .wait }
+        resendAt = context.now + context.timeout(.logFetchResend, for: source)
+        context.send(
+            .fetch(from: fetched.head + 1, previousHash: fetched.headHash),
+            to: source,
+            epoch: epoch
+        )
+        return .wait
+    }
+
+    private mutating func finish(_ context: inout Context) -> Step {
+        // A catch-up may have replaced the log, or committed more of it, during the fetch.
+        let commit: UInt64 = context.log.commit
+        if let fetched,
+            !context.log.chain.holds(fetched.base.index, fetched.baseHash)
+                || commit > fetched.base.index
+                    && fetched.hash(at: commit) != context.log.chain.hash(at: commit)
+        {
+            return retry(without: [])
+        }
+        let (parents, foreign): ([Epoch], [UInt64]) =
+            proposal.endsWithQuorum(context)
+            ? ([], []) : proposal.branches(fetched: fetched, context)
+        guard foreign.isEmpty else { return retry(without: foreign) }
+        return proposal.write(epoch, fetched: fetched, parents: parents, &context).map(Step.lead)
+            ?? .backOff
+    }
+
+    // MARK: Timing
+
+    private mutating func retry(without tags: [UInt64]) -> Step {
+        proposal.removeMembers { tags.contains($0.tag) && $0.tag != epoch.proposer }
+        return tries < Self.tryLimit ? .prepare : .abandon
+    }
+
+    private mutating func enter(_ next: Phase, now: Instant) {
+        (phase, phaseSince, resendAt) = (next, now, now)
+    }
+
+    private mutating func takeResend(_ context: Context) -> Bool {
+        guard context.now >= resendAt else { return false }
+        resendAt = context.now + context.timeout(.electionResend)
+        return true
+    }
+
+    /// Returns whether to stop waiting for a vote; later if the process was heard during this phase.
+    private func isSilent(_ process: ProcessID, for timeout: Duration, _ context: Context) -> Bool {
+        let isHeard: Bool =
+            context.hasRoute(to: process)
+            && context.peers[process.tag]?.lastHeard ?? phaseSince > phaseSince
+        return context.now - phaseSince > max(timeout, isHeard ? Timeout.slowVote : .zero)
+            + context.slack(process.tag) * 2
+    }
+}

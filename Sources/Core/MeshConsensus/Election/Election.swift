@@ -1,0 +1,329 @@
+import MeshWire
+
+/// Votes on other processes' proposals, and decides when this process makes its own.
+struct Election: Sendable {
+    /// What the rest of the process has to do.
+    enum Action {
+        /// This process promised an epoch of its own, so no other view can take it in.
+        case stopCatchUp
+        /// This process promised another's epoch, so a lower view cannot take it in.
+        case stopInstalling
+        case abandoned
+        case rejoin(via: ProcessID)
+        case lead(Message.Install, Proposal)
+    }
+
+    private(set) var promisedAt: Instant
+    /// When this process campaigns, if it still suspects its leader then.
+    private(set) var campaignAt: Instant?
+    private var candidate: Candidate?
+    private var highestCounter: UInt64 = 0
+    /// The attempts in a row that found no quorum.
+    private var failures: Int = 0
+    /// Whether a PROMISE or an INSTALLED waits for the disk.
+    private var isReplyOwed: Bool = false
+
+    init(now: Instant) { promisedAt = now }
+
+    var isRunning: Bool { candidate != nil }
+    var summary: String? { candidate?.summary }
+
+    /// Returns whether an epoch is so far ahead that it could exhaust the counter.
+    func isTooHigh(_ epoch: Epoch) -> Bool {
+        epoch.counter > highestCounter &+ ConsensusLimits.counterLeap
+    }
+
+    mutating func observe(_ epoch: Epoch) { highestCounter = max(highestCounter, epoch.counter) }
+
+    /// Returns when the wait for the promised view ends.
+    func installDeadline(_ context: Context) -> Instant {
+        let roundTrips: Duration = context.peers.roundTripTimeout(context.log.promised.proposer) * 4
+        // The cap disregards a round trip that was measured across a sleep.
+        let wait: Duration = max(Timeout.slowVote, roundTrips + Timeout.installMargin)
+        return promisedAt + min(wait, context.configuration.detectionMaximum) + context.peers
+            .largestSlack * 3
+    }
+
+    /// Returns whether this process still waits for a view above its own that it has promised.
+    func awaitsInstall(_ context: Context) -> Bool {
+        context.log.promised > context.log.epoch && context.now < installDeadline(context)
+    }
+
+    mutating func extendWait(now: Instant) { promisedAt = now }
+
+    mutating func endWait(now: Instant) { promisedAt = now - Timeout.expired }
+
+    mutating func resume(now: Instant) {
+        (campaignAt, promisedAt) = (nil, max(promisedAt, now - Timeout.installMargin))
+        candidate?.resume(now: now)
+    }
+
+    mutating func cancel() { (candidate, campaignAt) = (nil, nil) }
+
+    /// Drops the proposal, but keeps the turn to campaign.
+    mutating func withdraw() { candidate = nil }
+
+    /// Drops a proposal that would cut off a view of this epoch.
+    mutating func withdraw(below epoch: Epoch) {
+        if candidate?.epoch ?? epoch < epoch { withdraw() }
+    }
+
+    mutating func didInstallView() { (candidate, campaignAt, failures) = (nil, nil, 0) }
+
+    // MARK: Proposing
+
+    /// Returns whether to campaign now; the members that suspect their leader take turns by rank.
+    mutating func takeTurn(against leader: ProcessID, isSuspected: Bool, _ context: Context) -> Bool
+    {
+        guard isSuspected else {
+            campaignAt = nil
+            return false
+        }
+        let rank: Int =
+            context.view?.tags.filter { $0 != leader.tag }.firstIndex(of: context.me.tag) ?? 0
+        let stagger: Duration = max(
+            context.configuration.stagger,
+            context.peers.roundTripTimeout(leader.tag) / 2
+        )
+        let step: Duration = min(stagger, Timeout.longestStagger) + context.slack(leader.tag) / 2
+        let turn: Instant = campaignAt ?? context.now + step * rank
+        campaignAt = context.now < turn ? turn : nil
+        return campaignAt == nil
+    }
+
+    /// Starts with a pre-vote, which changes nothing unless the others agree.
+    mutating func campaign(
+        _ proposal: Proposal,
+        prefersQuorum: Bool,
+        _ context: inout Context
+    ) -> [Action] {
+        assert(!isRunning)
+        candidate = Candidate(proposal, now: context.now)
+        return tick(prefersQuorum: prefersQuorum, &context)
+    }
+
+    /// Starts without a pre-vote, because a leader or a person has consented.
+    mutating func propose(_ proposal: Proposal, _ context: inout Context) -> [Action] {
+        candidate = Candidate(proposal, now: context.now)
+        return run(.prepare, &context)
+    }
+
+    mutating func tick(prefersQuorum: Bool, _ context: inout Context) -> [Action] {
+        let wanted: Epoch = Epoch(counter: highestCounter &+ 1, proposer: context.me.tag)
+        return run(
+            candidate?.tick(wanted: wanted, prefersQuorum: prefersQuorum, &context),
+            &context
+        )
+    }
+
+    mutating func receive(
+        _ vote: Message.Would,
+        for epoch: Epoch,
+        from process: ProcessID,
+        prefersQuorum: Bool,
+        _ context: inout Context
+    ) -> [Action] {
+        observe(vote.promised)
+        guard epoch.proposer == context.me.tag else { return [] }
+        guard
+            let step = candidate?.receive(
+                vote,
+                from: process,
+                prefersQuorum: prefersQuorum,
+                context
+            )
+        else { return tick(prefersQuorum: prefersQuorum, &context) }
+        return run(step, &context)
+    }
+
+    mutating func receive(
+        _ promise: Message.Promise,
+        of epoch: Epoch,
+        from process: ProcessID,
+        _ context: inout Context
+    ) -> [Action] {
+        guard candidate?.epoch == epoch else { return [] }
+        return run(candidate?.receive(promise, from: process, &context), &context)
+    }
+
+    mutating func receiveReject(
+        of epoch: Epoch,
+        promised: Epoch,
+        isVeto: Bool,
+        from process: ProcessID,
+        _ context: inout Context
+    ) -> [Action] {
+        guard !isTooHigh(promised) else { return [] }
+        observe(promised)
+        guard candidate?.epoch == epoch else { return [] }
+        return run(candidate?.receiveReject(isVeto: isVeto, from: process, &context), &context)
+    }
+
+    func isFetching(from process: ProcessID) -> Bool {
+        candidate?.isFetching(from: process) == true
+    }
+
+    /// Takes entries from the promiser with the best log, or `nil` if that does not continue this one.
+    mutating func receive(
+        fetched batch: Message.Append?,
+        from process: ProcessID,
+        _ context: inout Context
+    ) -> [Action] {
+        assert(isFetching(from: process))
+        guard let batch else { return run(candidate?.diverge(from: process, &context), &context) }
+        return run(candidate?.receive(batch, from: process, &context), &context)
+    }
+
+    private mutating func run(_ step: Candidate.Step?, _ context: inout Context) -> [Action] {
+        switch step {
+        case nil, .wait: return []
+        case .prepare:
+            highestCounter = max(highestCounter, context.log.promised.counter) &+ 1
+            promise(Epoch(counter: highestCounter, proposer: context.me.tag), &context)
+            return [.stopCatchUp] + run(candidate?.prepare(&context), &context)
+        case .abandon:
+            cancel()
+            return [.abandoned]
+        case .backOff:
+            failures = min(failures + 1, 5)
+            (candidate, campaignAt) = (nil, context.now + Timeout.electionBackOff * (1 << failures))
+            return [.abandoned]
+        case .yield:
+            (candidate, campaignAt) = (nil, context.now + Timeout.deniedPrevote)
+            return []
+        case .rejoin(let process): return [.rejoin(via: process)]
+        case .lead(let install): return candidate.map { [.lead(install, $0.proposal)] } ?? []
+        }
+    }
+
+    // MARK: Voting
+
+    mutating func receivePrevote(
+        for epoch: Epoch,
+        from process: ProcessID,
+        hasLiveLeader: Bool,
+        _ context: inout Context
+    ) {
+        guard epoch.proposer == process.tag else { return }
+        // A view that a learner promised and never installed may list it, and then needs its vote.
+        let isVoter: Bool =
+            context.role != .joining
+            || context.log.policy.isMajority && context.log.promised != .zero
+                && context.now >= installDeadline(context)
+        // A leader asks when its view cannot commit, and its followers must not hold it there.
+        let isGranted: Bool = isVoter && (!hasLiveLeader || process == context.view?.leader)
+        if isGranted {
+            campaignAt = campaignAt.map { max($0, context.now + context.timeout(.courtesy)) }
+        }
+        let vote: Message.Would = Message.Would(
+            yes: isGranted,
+            lastView: context.log.epoch,
+            commit: context.log.commit,
+            heardFrom: context.heardMembers,
+            promised: context.log.promised
+        )
+        context.send(.would(vote), to: process, epoch: epoch)
+    }
+
+    mutating func receive(
+        _ prepare: Message.Prepare,
+        of epoch: Epoch,
+        from process: ProcessID,
+        hasLiveLeader: Bool,
+        _ context: inout Context
+    ) -> [Action] {
+        guard epoch.proposer == process.tag, prepare.tags.contains(context.me.tag),
+            !context.peers.isDistrusted(process.tag)
+        else { return [] }
+        let promised: Epoch = context.log.promised
+        guard epoch != promised else {
+            reply(to: process, &context)
+            return []
+        }
+        let isOutdated: Bool = !context.log.policy.mayPromise(epoch, promised: promised)
+        let hasConsent: Bool =
+            process.tag == context.log.epoch.proposer || prepare.proof.contains(context.log.epoch)
+        guard !isOutdated, hasConsent || !hasLiveLeader else {
+            context.send(
+                .reject(promised: promised, isVeto: !isOutdated),
+                to: process,
+                epoch: epoch
+            )
+            return []
+        }
+        promise(epoch, &context)
+        cancel()
+        sendPromise(to: process, &context)
+        return [.stopInstalling]
+    }
+
+    /// Returns the view of a well-formed INSTALL of the promised epoch, and rejects an older one.
+    func accept(
+        _ install: Message.Install,
+        of epoch: Epoch,
+        from process: ProcessID,
+        _ context: inout Context
+    ) -> View? {
+        let start: Position = Position(epoch: epoch, index: install.previous.index &+ 1)
+        guard epoch.proposer == process.tag, install.entry.position == start,
+            start.index < Log.indexLimit, let view = install.view,
+            view.startHash == install.previousHash,
+            view.contains(context.me) || view.departed.contains(context.me)
+                || context.log.policy.isMajority,
+            install.merge == nil
+                || install.mergeRecord != nil
+                    && install.merge?.position == Position(epoch: epoch, index: start.index + 1)
+        else { return nil }
+        if epoch < context.log.promised {
+            context.send(
+                .reject(promised: context.log.promised, isVeto: false),
+                to: process,
+                epoch: epoch
+            )
+        }
+        return epoch == context.log.promised ? view : nil
+    }
+
+    /// Confirms the view, once its entry is on disk.
+    mutating func sendInstalled(to process: ProcessID, _ context: inout Context) {
+        guard let view = context.view else { return }
+        guard context.log.isViewStored else { return isReplyOwed = true }
+        // Below a snapshot, the lineage still has the entry's hash.
+        let hash: Digest? =
+            context.log.chain.hash(at: view.start.index)
+            ?? context.log.replica.lineage.last { $0.epoch == view.epoch }?.hash
+        context.send(.installed(head: view.start.index, hash: hash ?? .zero), to: process)
+    }
+
+    /// Sends the reply that waited for a write.
+    mutating func didStore(_ context: inout Context) {
+        guard exchange(&isReplyOwed, with: false),
+            let proposer = context.peers[context.log.promised.proposer]?.process
+        else { return }
+        reply(to: proposer, &context)
+    }
+
+    /// Tells the proposer of the promised epoch how far this process is.
+    private mutating func reply(to proposer: ProcessID, _ context: inout Context) {
+        guard context.log.isActive else { return sendPromise(to: proposer, &context) }
+        sendInstalled(to: proposer, &context)
+    }
+
+    private mutating func sendPromise(to proposer: ProcessID, _ context: inout Context) {
+        if context.log.isPromiseStored {
+            context.send(
+                .promise(Message.Promise(context)),
+                to: proposer,
+                epoch: context.log.promised
+            )
+        } else if exchange(&isReplyOwed, with: true) {
+            // The probe's header tells the proposer how long the disk is taking.
+            context.sendDirectly(Probing.timedProbe(of: proposer, context), to: proposer)
+        }
+    }
+
+    private mutating func promise(_ epoch: Epoch, _ context: inout Context) {
+        context.log.promise(epoch)
+        promisedAt = context.now
+    }
+}

@@ -1,0 +1,243 @@
+import MeshWire
+
+/// A view that this process wants to form: its members, and the promises that it has collected.
+struct Proposal: Sendable {
+    /// What overrules the quorum rule.
+    enum Force: Sendable {
+        case none
+        /// A timeout lets this part go on as a branch.
+        case survivor
+        /// A person declares this part to be the room.
+        case primary
+    }
+
+    let reason: Message.Reason
+    let force: Force
+    /// The views whose leaders consent.
+    let proof: [Epoch]
+    private(set) var members: [Member]
+    /// Processes that vote without joining: those that leave, and the other voters of required views.
+    private(set) var outside: [ProcessID]
+    private(set) var promises: TagMap<Message.Promise> = TagMap()
+    private let leavers: [ProcessID]
+    /// Processes that are out for good with this view.
+    private let departed: [ProcessID]
+    /// The losing branch that the view merges.
+    private let branch: HandedBranch?
+
+    init(
+        _ reason: Message.Reason,
+        members: [Member],
+        leavers: [ProcessID] = [],
+        departed: [ProcessID] = [],
+        proof: [Epoch] = [],
+        branch: HandedBranch? = nil,
+        force: Force = .none,
+        _ context: Context
+    ) {
+        (self.reason, self.members, self.leavers, outside) = (reason, members, leavers, leavers)
+        (self.departed, self.proof, self.branch, self.force) = (departed, proof, branch, force)
+        if needsMajority(context) { invite(context.log.required, context) }
+    }
+
+    /// All processes that are asked.
+    var asked: [ProcessID] { members.map(\.process) + outside }
+    /// Whether the proposer did not lead the last view, and so may lack some of its entries.
+    var isTakeover: Bool { reason == .suspicion || reason == .handover }
+
+    func needsMajority(_ context: Context) -> Bool { context.log.needsMajority && force == .none }
+
+    /// Returns whether a quorum of promises is enough; a merge waits for all, as without a majority rule.
+    func endsWithQuorum(_ context: Context) -> Bool { needsMajority(context) && reason != .merge }
+
+    /// Returns whether a promise is awaited even after a quorum has answered.
+    func awaits(_ process: ProcessID) -> Bool {
+        leavers.contains(process) || !outside.contains(process)
+    }
+
+    mutating func removeMembers(where isRemoved: (ProcessID) -> Bool) {
+        members.removeAll { isRemoved($0.process) }
+    }
+
+    mutating func removeOutsider(_ process: ProcessID) { outside.removeAll { $0 == process } }
+
+    /// Leaves silent members out of the view; a late promise of theirs still counts.
+    mutating func demote(_ silent: [ProcessID]) {
+        removeMembers(where: silent.contains)
+        outside += silent
+    }
+
+    /// Forgets the promises of an earlier epoch.
+    mutating func restart(_ context: Context) {
+        promises = TagMap()
+        promises[context.me.tag] = Message.Promise(context)
+    }
+
+    mutating func record(_ promise: Message.Promise, of process: ProcessID, _ context: Context) {
+        promises[process.tag] = promise
+        if endsWithQuorum(context) { invite(promise.required, context) }
+    }
+
+    /// Returns the promisers that count, or `nil` if the view may not be formed yet.
+    ///
+    /// A promiser whose own requirements are unmet can be left out: had such a view committed, one of
+    /// those that count would have installed it.
+    func quorum(_ context: Context) -> [UInt64]? {
+        guard needsMajority(context) else { return promises.tags }
+        // A forced branch has no vote, unless it is being merged.
+        let tags: [UInt64] = promises.tags.filter {
+            reason == .merge || promises[$0]?.isForced == false
+        }
+        if isQuorum(tags, context) { return tags }
+        let votes: [UInt64] = Quorum.votes(of: tags, or: outside, context)
+        let satisfied: [UInt64] = tags.filter {
+            promises[$0]?.required.united(promisedBy: tags).areOutweighed(by: votes) ?? false
+        }
+        return satisfied.contains(context.me.tag) && isQuorum(satisfied, context) ? satisfied : nil
+    }
+
+    /// Drops the promisers that do not count, and makes members of the outsiders that do and stay.
+    mutating func restrict(to quorum: [UInt64], view: View?) {
+        for tag in promises.tags where !quorum.contains(tag) {
+            promises[tag] = nil
+            removeMembers { $0.tag == tag }
+        }
+        for process in outside where !leavers.contains(process) && !departed.contains(process) {
+            guard let ability = promises[process.tag]?.ability, members.count < Limits.members
+            else { continue }
+            let known: Member? = view?.member(tag: process.tag)
+            members.append(known ?? Member(process: process, ability: ability, joined: .zero))
+        }
+        outside = outside.filter { process in !members.contains { $0.process == process } }
+    }
+
+    /// Sorts out the promisers whose logs differ from this one, once `fetched` is added to it.
+    ///
+    /// The view continues the branches that it contains or merges. A member of any other stays out, so
+    /// that none of its entries is lost.
+    func branches(fetched: Log?, _ context: Context) -> (parents: [Epoch], foreign: [UInt64]) {
+        let history: Lineage = BranchMerger(context.log).history(with: fetched)
+        var result: (parents: [Epoch], foreign: [UInt64]) = ([], [])
+        for (tag, promise) in zip(promises.tags, promises.values)
+        where tag != context.me.tag && promise.lastView != .zero {
+            let index: UInt64 = promise.head.index
+            let log: Log = (index > context.log.head ? fetched : nil) ?? context.log.chain
+            // Below the log's base, only the history can tell where a non-member belongs.
+            let isPrefix: Bool =
+                index < context.log.chain.base.index
+                ? context.view?.member(tag: tag) != nil : log.holds(index, promise.headHash)
+            if isPrefix { continue }
+            if history.covers(promise.head) || branch?.history.covers(promise.head) == true {
+                result.parents.append(promise.lastView)
+            } else if !outside.contains(where: { $0.tag == tag }) {
+                result.foreign.append(tag)
+            }
+        }
+        return result
+    }
+
+    /// Appends the fetched entries and the view's entry, or returns `nil` if it lacks a needed majority.
+    func write(
+        _ epoch: Epoch,
+        fetched: Log?,
+        parents: [Epoch],
+        _ context: inout Context
+    ) -> Message.Install? {
+        var required: [PrimaryConfiguration] =
+            force == .primary ? [] : required(by: promises.tags, context)
+        let excess: Int = required.count - (ConsensusLimits.requiredConfigurations - 1)
+        // The committed configuration comes first, and stays.
+        if excess > 0 { required.removeSubrange(1...excess) }
+        let isPrimary: Bool =
+            (members.contains(where: \.process.isDurable) || !required.contains(where: \.isDurable))
+            && required.areOutweighed(by: Quorum.votes(of: promises.tags, or: outside, context))
+        guard isPrimary || !needsMajority(context) else { return nil }
+        if let fetched { context.log.replace(after: fetched.base.index, with: fetched.entries) }
+        let old: View? = context.view
+        let start: Position = Position(epoch: epoch, index: context.log.head + 1)
+        // All views after a person's decision are marked too.
+        let isOverruled: Bool =
+            force == .primary || old?.primary == true && old?.forced == true
+            || required.contains(where: \.isForced)
+        let view: View = View(
+            epoch: epoch,
+            members: rankedMembers(joining: start),
+            departed: Array(Set(departed + replaced(context)).sorted().prefix(Limits.members * 2)),
+            parents: Set(parents + [old?.epoch, branch?.branch.epoch].compactMap(\.self)).sorted(),
+            required: required,
+            start: start,
+            startHash: context.log.chain.headHash,
+            primary: isPrimary,
+            forced: isOverruled || context.log.policy.isMajority && !isPrimary
+        )
+        var install: Message.Install = Message.Install(
+            previous: context.log.chain.headPosition,
+            previousHash: view.startHash,
+            entry: Entry(position: start, body: .view(view))
+        )
+        context.log.append(install.entry)
+        if let branch {
+            let merge: Entry = BranchMerger(context.log).mergeEntry(
+                branch,
+                winner: context.log.epoch
+            )
+            install.merge = merge
+            context.log.append(merge)
+        }
+        return install
+    }
+
+    private func rankedMembers(joining start: Position) -> [Member] {
+        members.map { member in
+            let ability: UInt8 = promises[member.process.tag]?.ability ?? 0
+            return member.joined != .zero
+                ? member : Member(process: member.process, ability: ability, joined: start)
+        }.sorted(by: Member.outranks)
+    }
+
+    /// Returns the former processes whose stores are now used by members.
+    private func replaced(_ context: Context) -> [ProcessID] {
+        ((context.view?.members ?? []).map(\.process) + context.log.replica.estranged).filter {
+            old in
+            members.contains { $0.process.voter == old.voter }
+                && !members.contains { $0.process == old }
+        }
+    }
+
+    private mutating func invite(_ required: [PrimaryConfiguration], _ context: Context) {
+        let known: [ProcessID] = asked
+        outside += Quorum.voters(of: required, context).filter { !known.contains($0) }
+    }
+
+    private func isQuorum(_ tags: [UInt64], _ context: Context) -> Bool {
+        let required: [PrimaryConfiguration] = required(by: tags, context)
+        return required.count < ConsensusLimits.requiredConfigurations
+            && required.areOutweighed(by: Quorum.votes(of: tags, or: outside, context))
+    }
+
+    /// Returns what these promisers require together.
+    ///
+    /// A person's decision in a merged branch does not overrule a view that a quorum has formed.
+    private func required(by tags: [UInt64], _ context: Context) -> [PrimaryConfiguration] {
+        let isElected: Bool =
+            reason == .merge && context.view?.primary == true && context.view?.forced == false
+        return tags.flatMap { promises[$0]?.required ?? [] }.filter { !isElected || !$0.isForced }
+            .united(promisedBy: tags)
+    }
+}
+
+extension Message.Promise {
+    /// Describes the log of this process.
+    init(_ context: Context) {
+        self.init(
+            lastView: context.log.epoch,
+            head: context.log.chain.headPosition,
+            headHash: context.log.chain.headHash,
+            commit: context.log.commit,
+            heardFrom: context.heardMembers,
+            ability: context.ability,
+            isForced: context.log.isForcedBranch,
+            required: context.log.required
+        )
+    }
+}

@@ -1,0 +1,70 @@
+import MeshWire
+
+/// Decides when a process under the majority policy is suspended, resumes, or goes on without a majority.
+struct QuorumWatch: Sendable {
+    enum Action { case suspend, resume, startBranch, continueBranch }
+
+    /// When a quorum last stood behind the leader.
+    private var quorumAt: Instant
+    /// When a suspended process starts a branch; `nil` if it never does.
+    private var survivorAt: Instant?
+
+    init(now: Instant) { quorumAt = now }
+
+    mutating func recordQuorum(now: Instant) { quorumAt = now }
+
+    mutating func forgetQuorum() { quorumAt = .zero }
+
+    mutating func didSuspend(_ context: Context) {
+        survivorAt = context.log.policy.survivorTimeout.map {
+            context.now + $0 + Timeout.survivorStagger * context.rank
+        }
+    }
+
+    /// Starts a branch soon, because another process has done so and only a merge can unite them.
+    mutating func hurry(_ context: Context) {
+        let time: Instant = context.now + Timeout.survivorStagger * context.rank
+        survivorAt = min(survivorAt ?? time, time)
+    }
+
+    func deadline(promisedAt: Instant, _ context: Context) -> Instant {
+        guard context.log.needsMajority else { return .distantFuture }
+        switch context.role {
+        case .member, .leader: return (quorumAt + timeout(context)).next
+        case .joining, .left: return .distantFuture
+        case .suspended:
+            // On long links, a view that is being formed gets its time first.
+            let slack: Duration = context.peers.largestSlack * (6 + min(context.rank, 6))
+            return max(survivorAt ?? .distantFuture, max(promisedAt, context.log.viewSince) + slack)
+        }
+    }
+
+    /// Returns what is due; `leadsQuorum` means that a quorum answers this process as its leader.
+    mutating func tick(leadsQuorum: Bool, election: Election, _ context: Context) -> Action? {
+        guard context.log.policy.isMajority, context.log.genesis != nil, !context.isLeaving else {
+            return nil
+        }
+        guard context.log.needsMajority else {
+            quorumAt = context.now
+            return context.role == .suspended && context.log.isMember ? .continueBranch : nil
+        }
+        if leadsQuorum, context.log.isViewCommitted { quorumAt = context.now }
+        let hasQuorum: Bool = context.log.isMember && context.now - quorumAt <= timeout(context)
+        guard context.role == .suspended else {
+            return hasQuorum || context.role == .joining ? nil : .suspend
+        }
+        if hasQuorum { return .resume }
+        guard !election.isRunning, context.now >= deadline(promisedAt: election.promisedAt, context)
+        else { return nil }
+        survivorAt = context.now + Timeout.survivorRetry
+        return .startBranch
+    }
+
+    /// Returns how long a quorum is assumed without news; a leader's word that it has none counts at once.
+    private func timeout(_ context: Context) -> Duration {
+        let times: DetectionTimes = context.detection
+        let isInformed: Bool = context.isLeading || !context.peers.leaderHasQuorum
+        return times.heartbeat + context.peers.largestSlack * 3
+            + (isInformed ? .zero : times.longest)
+    }
+}

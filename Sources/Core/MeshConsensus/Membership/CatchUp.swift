@@ -1,0 +1,332 @@
+import MeshWire
+
+/// Fetches another process's log.
+///
+/// A learner writes into its own log. A process on its way into a promised view stages the entries,
+/// and keeps its branch whole until it can switch in one step.
+struct CatchUp: Sendable {
+    /// What the rest of the process has to do.
+    enum Action {
+        case cancel
+        /// The source lacks entries that may be committed here, so only a merge can unite the two.
+        case diverge
+        case redirect(to: ProcessID)
+        case refused(JoinRefusal)
+        /// What the source offers belongs to another room.
+        case otherRoom
+        /// A learner's log now has a view of this epoch.
+        case learned(Epoch)
+        /// A learner's state was replaced by a snapshot that contains it.
+        case restored
+        /// The entries up to the promised view are complete; they follow `base`, or else the own state.
+        case switchBranch(to: Log, base: Replica?, Message.Install, leader: ProcessID)
+        /// The promised view has committed meanwhile, and this snapshot contains it.
+        case switchState(to: Replica, Message.Install, leader: ProcessID)
+    }
+
+    private enum Phase { case asking, entries, chunks }
+
+    let source: ProcessID
+    /// The promised view; `nil` for a learner.
+    let target: Message.Install?
+    private var phase: Phase = .asking
+    private var download: SnapshotDownload?
+    private var staged: Log?
+    private var stagedBase: Replica?
+    private var resendAt: Instant
+    private var progressAt: Instant
+
+    init(from source: ProcessID, target: Message.Install?, _ context: inout Context) {
+        (self.source, self.target, resendAt, progressAt) = (
+            source, target, context.now, context.now
+        )
+        ask(&context)
+    }
+
+    func deadline(_ context: Context) -> Instant { min(resendAt, expiry(context)) }
+
+    /// Returns when to give up; soon before the first offer, because the source may be a joiner too.
+    func expiry(_ context: Context) -> Instant {
+        let timeout: Timeout = target != nil ? .installing : phase == .asking ? .offer : .learning
+        return progressAt + context.timeout(timeout, for: source)
+    }
+
+    func lacks(_ chunk: Message.Chunk) -> Bool {
+        phase == .chunks && download?.lacks(chunk) == true
+    }
+
+    mutating func resume(now: Instant) { progressAt = now }
+
+    mutating func tick(_ context: inout Context) -> [Action] {
+        guard context.now >= resendAt else { return [] }
+        switch phase {
+        case .asking: ask(&context)
+        case .entries: return fetch(&context)
+        case .chunks: requestChunks(&context)
+        }
+        return []
+    }
+
+    /// Takes an offer; the log must keep the entries up to `protected`.
+    mutating func receive(
+        _ offer: Message.Offer,
+        protected: Position,
+        _ context: inout Context
+    ) -> [Action] {
+        switch offer {
+        case .refusal(let refusal): return target == nil ? [.refused(refusal)] : []
+        case .redirect(let leader):
+            return target == nil && leader.tag != context.me.tag ? [.redirect(to: leader)] : []
+        case .manifest(let manifest): return receive(manifest, &context)
+        case .delta(let genesis, let index):
+            if target == nil { progressAt = context.now }
+            guard genesis == context.log.genesis, phase == .asking else { return [] }
+            progressAt = context.now
+            let applied: UInt64 = context.log.replica.applied.index
+            if target == nil, index < max(applied, protected.index) { return [.diverge] }
+            if index >= applied, let start = context.log.chain.empty(at: index) {
+                return stage(start, base: nil, &context)
+            }
+            guard target != nil,
+                let checkpoint = context.log.checkpoints.last(where: { $0.applied.index == index })
+            else { return [] }
+            return stage(Log(after: checkpoint), base: checkpoint, &context)
+        }
+    }
+
+    // MARK: Entries
+
+    mutating func receive(
+        _ batch: Message.Append,
+        header: MessageHeader,
+        _ context: inout Context
+    ) -> [Action] {
+        // Entries that follow an INSTALL and continue this log need no offer.
+        if staged == nil, target != nil, batch.previous == context.log.head,
+            batch.previousHash == context.log.chain.headHash
+        {
+            (staged, stagedBase, phase) = (
+                context.log.chain.empty(at: batch.previous), nil, .entries
+            )
+        }
+        guard var log = staged.take() else { return [] }
+        let before: UInt64 = log.head
+        if batch.previous != before || batch.previousHash == log.headHash {
+            log.extend(
+                with: batch.entries,
+                through: target?.previous.index ?? .max,
+                digest: context.log.digest
+            )
+        }
+        staged = target == nil ? log.empty(at: log.head) : log
+        var actions: [Action] = []
+        if target == nil, !learn(log.entries, header: header, actions: &actions, &context) {
+            return actions
+        }
+        guard log.head > before else { return actions }
+        progressAt = context.now
+        return actions + fetch(&context)
+    }
+
+    /// Writes entries into a learner's log, and returns whether the catch-up goes on.
+    private func learn(
+        _ entries: [Entry],
+        header: MessageHeader,
+        actions: inout [Action],
+        _ context: inout Context
+    ) -> Bool {
+        for entry in entries where !context.log.chain.holds(entry.position.index, entry.hash) {
+            if entry.position.index <= context.log.head, entry.position.index > context.log.commit {
+                guard mayOverwriteLog(header, context) else {
+                    actions.append(decline(header))
+                    return false
+                }
+                context.log.replace(after: entry.position.index - 1, with: [])
+            }
+            guard context.log.chain.accepts(entry) else { break }
+            if case .view(let view) = entry.body { actions.append(.learned(view.epoch)) }
+            context.log.learn(entry)
+        }
+        // A joiner applies and compacts nothing, so it starts over when its log is too large.
+        guard context.log.chain.byteCount > context.configuration.logBytesMaximum,
+            context.role == .joining, let genesis = context.log.genesis
+        else { return true }
+        context.log.start(genesis: genesis, policy: context.log.policy)
+        actions.append(.cancel)
+        return false
+    }
+
+    /// Returns whether a learner may replace its own entries with those of a message's sender.
+    ///
+    /// An entry may be committed without this process knowing it. Only an unforced view that is at
+    /// least as new as the learner's is sure to contain such entries.
+    private func mayOverwriteLog(_ header: MessageHeader, _ context: Context) -> Bool {
+        guard context.log.policy.isMajority, context.role != .joining, let view = context.view,
+            !view.forced
+        else { return true }
+        return header.flags & MessageHeader.forced == 0 && header.epoch >= view.epoch
+    }
+
+    /// Keeps the local log: a forced source is merged later, and an outdated one has to catch up itself.
+    private func decline(_ header: MessageHeader) -> Action {
+        header.flags & MessageHeader.forced != 0 ? .diverge : .cancel
+    }
+
+    private mutating func ask(_ context: inout Context) {
+        (phase, staged, download) = (.asking, nil, nil)
+        var heads: [Message.Head] = [
+            Message.Head(index: context.log.head, hash: context.log.chain.headHash)
+        ]
+        let isApplied: Bool = context.log.replica.applied.index >= context.log.head
+        for state in (isApplied ? [] : [context.log.replica]) + context.log.checkpoints.reversed() {
+            heads.append(Message.Head(index: state.applied.index, hash: state.appliedHash))
+        }
+        join(
+            heads: context.log.genesis == nil ? [] : Array(heads.prefix(ConsensusLimits.heads)),
+            &context
+        )
+    }
+
+    private mutating func join(heads: [Message.Head], _ context: inout Context) {
+        let policy: UInt8 = PartitionPolicy.demand(context.configuration.policy)
+        request(
+            .join(.init(ability: context.ability, policy: policy, heads: heads)),
+            again: .fetchResend,
+            &context
+        )
+    }
+
+    private mutating func stage(_ log: Log, base: Replica?, _ context: inout Context) -> [Action] {
+        (staged, stagedBase, phase, download) = (log, base, .entries, nil)
+        return fetch(&context)
+    }
+
+    private mutating func fetch(_ context: inout Context) -> [Action] {
+        guard let log = staged else { return [] }
+        guard let target else {
+            // A learner tells how far it is, and the answer brings more entries or the view.
+            join(heads: [Message.Head(index: log.head, hash: log.headHash)], &context)
+            return []
+        }
+        if log.head != target.previous.index {
+            request(
+                .fetch(from: log.head + 1, previousHash: log.headHash),
+                again: .fetchResend,
+                &context
+            )
+        } else if log.headHash != target.previousHash {
+            (staged, phase) = (nil, .asking)
+        } else {
+            return [.switchBranch(to: log, base: stagedBase, target, leader: source)]
+        }
+        return []
+    }
+
+    private mutating func request(
+        _ message: Message,
+        again timeout: Timeout,
+        _ context: inout Context
+    ) {
+        resendAt = context.now + context.timeout(timeout, for: source)
+        context.send(message, to: source)
+    }
+
+    // MARK: Snapshots
+
+    mutating func receive(
+        _ chunk: Message.Chunk,
+        header: MessageHeader,
+        protected: Position,
+        _ context: inout Context
+    ) -> [Action] {
+        // The reliable lane loses nothing, so the rest is on its way while any chunk arrives.
+        (progressAt, resendAt) = (
+            context.now, context.now + context.timeout(.chunkResend, for: source)
+        )
+        guard download?.add(chunk) == true else { return [] }
+        guard download?.request == nil else {
+            requestChunks(&context)
+            return []
+        }
+        guard let replica = download?.restore(for: context.log) else {
+            context.statistics.malformed += 1
+            (phase, resendAt) = (.asking, context.now + Timeout.joinRetry)
+            return []
+        }
+        context.statistics.snapshotsTaken += 1
+        guard let target else {
+            return learn(replica, header: header, protected: protected, &context)
+        }
+        let epoch: Epoch = target.entry.position.epoch
+        if replica.applied.epoch == epoch, replica.view?.epoch == epoch {
+            return [.switchState(to: replica, target, leader: source)]
+        }
+        return stage(Log(after: replica), base: replica, &context)
+    }
+
+    private mutating func receive(
+        _ manifest: Message.Manifest,
+        _ context: inout Context
+    ) -> [Action] {
+        guard let fresh = SnapshotDownload(manifest) else {
+            context.statistics.malformed += 1
+            return []
+        }
+        let genesis: Digest =
+            context.log.genesis
+            ?? context.log.genesis(of: context.configuration.room, policy: manifest.policy)
+        guard manifest.genesis == genesis else { return [.otherRoom] }
+        if context.log.genesis == nil {
+            context.log.start(genesis: genesis, policy: manifest.policy)
+        }
+        // Past the view's start, only a snapshot of that very view is of use.
+        if let target, manifest.position.epoch != target.entry.position.epoch,
+            manifest.position.index > target.previous.index
+        {
+            return []
+        }
+        if phase == .chunks, download?.manifest.position == manifest.position,
+            download?.manifest.digest == manifest.digest
+        {
+            return []
+        }
+        (phase, download, progressAt) = (.chunks, fresh, context.now)
+        requestChunks(&context)
+        return []
+    }
+
+    private mutating func requestChunks(_ context: inout Context) {
+        if let next = download?.request {
+            request(.chunkRequest(next), again: .chunkResend, &context)
+        }
+    }
+
+    /// Replaces a learner's state, unless that would undo what it has vouched for.
+    private mutating func learn(
+        _ replica: Replica,
+        header: MessageHeader,
+        protected: Position,
+        _ context: inout Context
+    ) -> [Action] {
+        let history: Lineage = Lineage(views: replica.lineage, head: replica.applied.index)
+        let applied: Position = context.log.replica.applied
+        if context.role != .joining {
+            guard replica.applied.index >= applied.index else {
+                return protected == .zero ? [] : [.diverge]
+            }
+            // What is older than the lineage's record is older than any split that is still open.
+            let isContinued: Bool =
+                protected != .zero
+                ? history.covers(protected)
+                : applied == .zero || history.covers(applied)
+                    || applied.epoch < replica.lineage.first?.epoch ?? .zero
+            guard isContinued else { return [.diverge] }
+        }
+        guard mayOverwriteLog(header, context) || history.covers(context.log.chain.headPosition)
+        else { return [decline(header)] }
+        context.log.restore(replica, isLearner: true)
+        context.emit(.stateReplaced(replica.applied))
+        return [.restored, .learned(context.log.epoch)]
+            + stage(Log(after: replica), base: nil, &context)
+    }
+}

@@ -1,0 +1,124 @@
+import MeshWire
+
+/// Brings other processes up to date, with entries if their logs allow that, and else with a snapshot.
+struct SnapshotServer: Sendable {
+    /// The most chunks that one request gets.
+    private static let chunkLimit: UInt8 = 16
+    /// The most entries that are sent unasked behind an INSTALL.
+    private static let pushLimit: UInt64 = 256
+
+    private var snapshot: (manifest: Message.Manifest, bytes: [UInt8])?
+    private var usedAt: Instant = .zero
+
+    /// Answers a JOIN with the best of its heads that this log holds, or with a snapshot.
+    mutating func offer(for join: Message.Join, to process: ProcessID, _ context: inout Context) {
+        let shared: UInt64? = join.heads.filter { context.log.chain.holds($0.index, $0.hash) }.map(
+            \.index
+        ).max()
+        guard let shared else { return offerSnapshot(to: process, &context) }
+        context.send(
+            .offer(.delta(genesis: context.log.genesis ?? .zero, index: shared)),
+            to: process
+        )
+    }
+
+    /// Answers a learner; one that names a single head gets its entries without another round trip.
+    mutating func teach(_ join: Message.Join, to process: ProcessID, _ context: inout Context) {
+        offer(for: join, to: process, &context)
+        guard join.heads.count == 1, let head = join.heads.first else { return }
+        Self.sendEntries(after: head, through: context.log.head, to: process, &context)
+    }
+
+    /// Sends promisers the entries that they lack before a new view, which saves a round trip.
+    func push(before view: View, promises: TagMap<Message.Promise>, _ context: inout Context) {
+        let last: UInt64 = view.start.index - 1
+        for (tag, promise) in zip(promises.tags, promises.values) where tag != context.me.tag {
+            guard let process = view.member(tag: tag)?.process,
+                last <= promise.head.index + Self.pushLimit
+            else { continue }
+            let head: Message.Head = Message.Head(index: promise.head.index, hash: promise.headHash)
+            Self.sendEntries(after: head, through: last, to: process, &context)
+        }
+    }
+
+    mutating func receiveFetch(
+        after head: Message.Head,
+        from process: ProcessID,
+        _ context: inout Context
+    ) {
+        guard context.log.chain.holds(head.index, head.hash) else {
+            return offerSnapshot(to: process, &context)
+        }
+        Self.sendEntries(after: head, through: context.log.head, to: process, &context)
+    }
+
+    mutating func receive(
+        _ request: Message.ChunkRequest,
+        from process: ProcessID,
+        _ context: inout Context
+    ) {
+        guard let (manifest, bytes) = snapshot, manifest.position == request.position else {
+            return offerSnapshot(to: process, &context)
+        }
+        usedAt = context.now
+        let (size, first): (Int, Int) = (Int(manifest.chunkBytes), Int(request.first))
+        for index in first..<first + Int(min(request.count, Self.chunkLimit))
+        where index * size < bytes.count {
+            let part: [UInt8] = Array(bytes[(index * size)...].prefix(size))
+            context.send(
+                .chunk(.init(position: request.position, index: UInt32(index), bytes: part)),
+                to: process
+            )
+        }
+    }
+
+    /// Offers the last snapshot while it is in use and part of this log, or else a new one.
+    private mutating func offerSnapshot(to process: ProcessID, _ context: inout Context) {
+        if let manifest = snapshot?.manifest, context.now - usedAt < Timeout.snapshotLifetime,
+            context.log.chain.holds(manifest.position.index, manifest.hash)
+        {
+            return context.send(.offer(.manifest(manifest)), to: process)
+        }
+        let genesis: Digest = context.log.genesis ?? .zero
+        let bytes: [UInt8] = context.log.replica.snapshot(genesis: genesis)
+        let manifest: Message.Manifest = Message.Manifest(
+            genesis: genesis,
+            policy: context.log.policy,
+            position: context.log.replica.applied,
+            hash: context.log.replica.appliedHash,
+            byteCount: UInt32(clamping: bytes.count),
+            chunkBytes: UInt32(context.configuration.chunkBytes),
+            digest: context.log.digest(bytes)
+        )
+        (snapshot, usedAt) = ((manifest, bytes), context.now)
+        context.statistics.snapshotsServed += 1
+        context.send(.offer(.manifest(manifest)), to: process)
+    }
+
+    private static func sendEntries(
+        after head: Message.Head,
+        through last: UInt64,
+        to process: ProcessID,
+        _ context: inout Context
+    ) {
+        guard head.index < last, context.log.chain.holds(head.index, head.hash) else { return }
+        let (first, viewSince): (UInt64, Instant) = (head.index + 1, context.log.viewSince)
+        guard
+            context.updateLink(
+                process.tag,
+                { $0.mayServe(from: first, viewSince: viewSince, now: $1) }
+            ) != false
+        else { return }
+        let batch: Message.Append = Message.Append(
+            previous: head.index,
+            previousHash: head.hash,
+            commit: context.log.commit,
+            entries: context.log.entries(
+                from: first,
+                through: last,
+                budget: ConsensusLimits.entriesBytes
+            )
+        )
+        context.send(.entries(batch), to: process)
+    }
+}

@@ -1,0 +1,131 @@
+import MeshWire
+
+/// One negotiation between the leaders of two branches.
+///
+/// Both send a fixed summary under a nonce and rank the two summaries alike. The loser then stops
+/// taking commands and hands over its branch.
+struct Negotiation: Sendable {
+    enum Verdict: Sendable { case won, lost }
+
+    /// The most bytes of a branch that are resent like a datagram.
+    private static let smallBranch: Int = 1000
+
+    let peer: ProcessID
+    let nonce: UInt64
+    private(set) var verdict: Verdict?
+    private var peerNonce: UInt64 = 0
+    private let mine: BranchSummary
+    private var theirs: BranchSummary?
+    /// Whether the peer has repeated ``nonce``, and so has the summary.
+    private var isEchoed: Bool = false
+    /// What the loser hands over, and whether it is on the reliable lane.
+    private var branch: Message.Branch?
+    private var isBranchSent: Bool = false
+    private let openedAt: Instant
+    private var progressAt: Instant
+    private var resendAt: Instant
+    private var offeredAt: Instant?
+
+    init(with peer: ProcessID, view: View, _ context: inout Context) {
+        (self.peer, nonce) = (peer, context.random.next() | 1)
+        (openedAt, progressAt, resendAt) = (context.now, context.now, context.now)
+        mine = BranchSummary(
+            epoch: view.epoch,
+            head: context.log.chain.headPosition,
+            headHash: context.log.chain.headHash,
+            commit: context.log.commit,
+            primaryEnd: context.log.replica.primaryEnd,
+            members: view.members,
+            lineage: context.log.replica.lineage.suffix(ConsensusLimits.offeredLineage)
+        )
+    }
+
+    func deadline(_ context: Context) -> Instant { min(resendAt, expiry(context)) }
+
+    /// Returns when to give up; allows the slack of six round trips, and one more per 4 KiB of a branch.
+    func expiry(_ context: Context) -> Instant {
+        let bytes: Int = branch?.byteCount ?? 0
+        let transfer: Duration =
+            Timeout.branchTransfer * min(isBranchSent ? bytes / 100 : 0, 30_000)
+        let timeout: Duration =
+            switch verdict {
+            case nil where !isOfferLarge: Timeout.negotiation
+            case nil, .won: Timeout.slowNegotiation
+            case .lost: Timeout.branchHandover + transfer
+            }
+        let slack: Duration = context.peers.largestSlack * (6 + min(bytes / 4096, 256))
+        return min(progressAt + timeout, openedAt + Timeout.longestNegotiation)
+            + min(slack, Timeout.longestNegotiationSlack)
+    }
+
+    /// Returns whether a branch is the one that this side has won against.
+    func expects(_ branch: Message.Branch) -> Bool {
+        guard let theirs else { return false }
+        return branch.echoed == nonce && branch.nonce == peerNonce && branch.epoch == theirs.epoch
+            && mine.outranks(theirs)
+    }
+
+    /// Returns whether to drop this negotiation for one with another leader.
+    func yields(to other: ProcessID) -> Bool { verdict == nil && other.tag < peer.tag }
+
+    /// Returns whether the peer has started over after the verdict.
+    func isRestarted(by offer: Message.MergeOffer) -> Bool {
+        verdict != nil && offer.nonce != peerNonce
+    }
+
+    mutating func didReceiveBranch() { verdict = .won }
+
+    mutating func receiveKeepAlive(_ nonce: UInt64, now: Instant) {
+        if nonce == peerNonce { progressAt = now }
+    }
+
+    mutating func receive(_ offer: Message.MergeOffer, now: Instant) {
+        if peerNonce != offer.nonce {
+            assert(verdict == nil)
+            (peerNonce, theirs, resendAt, progressAt) = (offer.nonce, offer.summary, now, now)
+        }
+        if offer.echoed == nonce, !isEchoed { (isEchoed, resendAt, progressAt) = (true, now, now) }
+        if isEchoed, verdict == nil, let theirs {
+            (verdict, resendAt) = (mine.outranks(theirs) ? .won : .lost, now)
+        }
+        if offer.echoed != nonce, let offeredAt, now - offeredAt > Timeout.offerEcho {
+            resendAt = now
+        }
+    }
+
+    /// Sends the offer or, after losing, the branch, if that is due.
+    mutating func tick(_ context: inout Context) {
+        guard context.now >= resendAt else { return }
+        guard verdict == .lost, let theirs else {
+            let timeout: Duration = context.timeout(isOfferLarge ? .largeOfferResend : .mergeResend)
+            (resendAt, offeredAt) = (context.now + timeout, context.now)
+            let offer: Message.MergeOffer = .init(nonce: nonce, echoed: peerNonce, summary: mine)
+            return context.send(.mergeOffer(offer), to: peer)
+        }
+        resendAt = context.now + context.timeout(.mergeResend)
+        if branch == nil {
+            branch = BranchMerger(context.log).handover(
+                to: theirs.history,
+                nonce: nonce,
+                echoed: peerNonce
+            )
+            if branch != nil { progressAt = context.now }
+        }
+        guard let branch else { return }
+        guard isBranchSent else {
+            isBranchSent = branch.byteCount > Self.smallBranch
+            return context.send(.branch(branch), to: peer)
+        }
+        resendAt = context.now + Timeout.branchKeepAlive
+        let keepAlive: Message.Probe = .init(
+            nonce: nonce,
+            target: peer.tag,
+            leaderAge: 0,
+            hasQuorum: true
+        )
+        context.send(.probe(keepAlive), to: peer)
+    }
+
+    /// Whether the summary travels on the reliable lane.
+    private var isOfferLarge: Bool { mine.lineage.count > 4 || mine.members.count > 8 }
+}

@@ -1,0 +1,67 @@
+import MeshWire
+
+/// Keeps a branch that this process left for a merge, until that merge has committed.
+///
+/// Under the majority policy, a later view can drop an uncommitted merge entry. The branch is then offered
+/// to the new leader, so that its acknowledged writes are not lost.
+struct PendingBranch: Sendable {
+    private static let offerLimit: Int = 60
+
+    private(set) var branch: Message.Branch?
+    private(set) var nextOffer: Instant = .distantFuture
+    private var offerCount: Int = 0
+
+    /// Returns the view that merges a member's former branch, unless the log contains that.
+    static func proposal(for branch: Message.Branch, _ context: Context) -> Proposal? {
+        guard context.log.policy.isMajority, !isMerged(branch, context), let view = context.view,
+            let handed = BranchMerger(context.log).read(branch)
+        else { return nil }
+        return Proposal(
+            .merge,
+            members: view.members,
+            proof: [branch.epoch],
+            branch: handed,
+            context
+        )
+    }
+
+    /// Keeps the current branch before its log is replaced by that of `winner`.
+    mutating func keep(leavingFor winner: Replica, _ context: Context) {
+        guard context.log.policy.isMajority, branch == nil, context.role != .joining,
+            !context.log.showsLostBranch
+        else { return }
+        let history: Lineage = Lineage(views: winner.lineage, head: winner.applied.index)
+        let current: Message.Branch? = BranchMerger(context.log).handover(
+            to: history,
+            nonce: 0,
+            echoed: 0
+        )
+        hold(current, until: context.now + Timeout.pendingBranchOffer.duration(slack: .zero))
+    }
+
+    mutating func hold(_ branch: Message.Branch?, until time: Instant) {
+        (self.branch, nextOffer, offerCount) = (branch, branch == nil ? .distantFuture : time, 0)
+    }
+
+    /// Offers the branch to the leader when that is due, or returns it if this process is the leader.
+    mutating func tick(_ context: inout Context) -> Message.Branch? {
+        guard let branch else { return nil }
+        let isSettled: Bool = !context.log.showsLostBranch && context.isUsable
+        if isSettled, Self.isMerged(branch, context) || offerCount == Self.offerLimit {
+            self = PendingBranch()
+        }
+        guard nextOffer <= context.now else { return nil }
+        nextOffer = context.now + context.timeout(.pendingBranchOffer)
+        guard isSettled, let leader = context.view?.leader else { return nil }
+        offerCount += 1
+        guard leader != context.me else { return branch }
+        context.send(.branch(branch), to: leader)
+        return nil
+    }
+
+    private static func isMerged(_ branch: Message.Branch, _ context: Context) -> Bool {
+        context.log.replica.lineage.contains {
+            $0.epoch == branch.head.epoch && $0.until >= branch.head.index
+        }
+    }
+}

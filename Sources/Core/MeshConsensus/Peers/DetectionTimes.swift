@@ -1,0 +1,67 @@
+import MeshWire
+
+/// The timeouts of failure detection, which depend on the view's size and on each link's history.
+struct DetectionTimes {
+    /// The time between the heartbeats that all members get.
+    let heartbeat: Duration
+    /// The time between the heartbeats, or their answers, that this process expects.
+    private let expected: Duration
+    /// The silence after which a member is suspected on a LAN.
+    private let base: Duration
+    private let maximum: Duration
+    /// The silence after which a follower of a large view votes for others, if it has a shorter one.
+    private let slowLease: Duration?
+    private let peers: PeerTable
+    private let now: Instant
+
+    init(_ context: Context) {
+        let shortest: Duration = context.configuration.heartbeat
+        let detection: Duration = context.configuration.detection
+        let count: Int = context.view?.members.count ?? 1
+        heartbeat = count <= 16 ? shortest : shortest * (count <= 32 ? 2 : 4)
+        let isSuccessor: Bool =
+            count > 16 && context.view?.fastSuccessors.contains(context.me.tag) == true
+        expected = isSuccessor ? shortest : heartbeat
+        base =
+            count <= 2
+            ? context.configuration.detectionPair
+            : max(detection, expected * 3 / 2 + Timeout.probing)
+        // A follower that seldom hears the leader believes the successors, which have probed it.
+        slowLease =
+            expected > shortest && context.peers.health == 0
+            ? max(detection - Timeout.leaseMargin, expected) + Timeout.slowHeartbeatMargin : nil
+        (maximum, peers, now) = (context.configuration.detectionMaximum, context.peers, context.now)
+    }
+
+    /// The silence after which the most distant peer is suspected.
+    var longest: Duration {
+        scaled(by: 1) + peers.largestSlack * 2
+            + peers.all.reduce(.zero) { max($0, $1.detector.queueAllowance(now: now)) }
+    }
+
+    /// The silence of its leader during which a follower refuses to vote for others.
+    var lease: Duration { slowLease ?? scaled(by: 1) - Timeout.leaseMargin }
+
+    /// Returns the silence after which a peer is probed.
+    func probing(_ link: Link) -> Duration {
+        expected * 3 / 2 + (link.networkSlack(now: now) + link.detector.queueAllowance(now: now))
+            / 2
+    }
+
+    /// Returns the silence after which a peer is suspected.
+    func suspicion(_ link: Link) -> Duration {
+        scaled(by: link.detector.caution(now: now)) + link.timer.slack * 2
+            + link.detector.queueAllowance(now: now)
+    }
+
+    private func scaled(by caution: Double) -> Duration {
+        let factor: Double = caution * Double(1 + peers.health)
+        guard factor > 1 else { return base }
+        return min(.nanoseconds(Int64(Double(base.wholeNanoseconds) * factor)), maximum)
+    }
+}
+
+extension View {
+    /// The first three successors, which get every heartbeat however large the view is.
+    var fastSuccessors: [UInt64] { Array(tags.prefix(4).filter { $0 != epoch.proposer }.prefix(3)) }
+}

@@ -1,0 +1,67 @@
+import MeshWire
+
+/// What one process knows about another and the path to it.
+struct Link: Sendable {
+    private(set) var process: ProcessID
+    /// Whether an authenticated connection is up.
+    private(set) var isReachable: Bool = false
+    /// When any packet of the process arrived, directly or relayed.
+    private(set) var lastHeard: Instant
+    var detector: FailureDetector
+    var timer: RoundTripTimer = RoundTripTimer()
+    var path: RelayPath
+    var beacon: BeaconTimer
+    /// How long the process says that its disk takes.
+    var diskDelay: Duration = .zero
+    var isShaky: Bool = false
+    /// The first entry that was last served to the process, how often in a row, and when.
+    private var served: (index: UInt64, repeats: Int, time: Instant)
+
+    init(process: ProcessID, now: Instant) {
+        (self.process, lastHeard, served) = (process, now, (0, 0, now - Timeout.longAgo))
+        detector = FailureDetector(now: now)
+        (path, beacon) = (RelayPath(now: now), BeaconTimer(now: now))
+    }
+
+    /// The slack of the path and the disk, or zero once the process is silent for longer than they explain.
+    func slack(now: Instant) -> Duration {
+        let slack: Duration = timer.slack + diskDelay
+        return slack > .zero && now - lastHeard < Timeout.slackLifetime.duration(slack: slack)
+            ? slack : .zero
+    }
+
+    /// The slack for messages that wait for no disk.
+    func networkSlack(now: Instant) -> Duration { max(.zero, slack(now: now) - diskDelay) }
+
+    mutating func connect(_ process: ProcessID, now: Instant) {
+        if !isReachable { beacon.didConnect(now: now) }
+        (self.process, isReachable) = (process, true)
+    }
+
+    mutating func disconnect() { (isReachable, diskDelay) = (false, .zero) }
+
+    /// Records a packet, and returns whether it disproves a recent eviction.
+    mutating func recordPacket(isDirect: Bool, now: Instant) -> Bool {
+        lastHeard = now
+        if isDirect { path.didHearDirectly(now: now) }
+        return detector.recordPacket(now: now)
+    }
+
+    /// Discounts the silence so far, because this process was paused.
+    mutating func resume(now: Instant) {
+        lastHeard = now
+        path.resume(now: now)
+        detector.resume(now: now)
+    }
+
+    /// Returns whether to send the entries from `index` now.
+    ///
+    /// The last answer may still be on its way, so each repetition within a view waits twice as long.
+    mutating func mayServe(from index: UInt64, viewSince: Instant, now: Instant) -> Bool {
+        let isRepeated: Bool = served.index == index && served.time >= viewSince
+        let pause: Duration = Timeout.repeatedFetch * (1 << min(served.repeats, 6)) + timer.slack
+        guard !isRepeated || now - served.time >= pause else { return false }
+        served = (index, isRepeated ? served.repeats + 1 : 0, now)
+        return true
+    }
+}

@@ -1,0 +1,90 @@
+import MeshWire
+
+/// Probes silent peers directly and through other members, and decides when to suspect them, as in SWIM.
+enum Probing {
+    private static let helperCount: Int = 3
+
+    /// Returns a probe, or the answer to one, that tells what this process knows of its leader.
+    static func probe(of target: UInt64, nonce: UInt64, _ context: Context) -> Message.Probe {
+        let leader: Link? = context.view.flatMap { context.peers[$0.epoch.proposer] }
+        let age: UInt16? = leader.map {
+            UInt16(clamping: Int64((context.now - $0.detector.lastResponse).milliseconds))
+        }
+        return Message.Probe(
+            nonce: nonce,
+            target: target,
+            leaderAge: age ?? (context.isLeading ? 0 : .max),
+            hasQuorum: context.peers.leaderHasQuorum
+        )
+    }
+
+    /// Returns a probe whose nonce is the time, so that its answer measures the round trip.
+    static func timedProbe(of process: ProcessID, _ context: Context) -> Message {
+        .probe(probe(of: process.tag, nonce: UInt64(bitPattern: context.now.nanoseconds), context))
+    }
+
+    /// Asks other members to probe a peer that is not heard directly.
+    static func askHelpers(for process: ProcessID, _ context: inout Context) {
+        guard let link = context.peers[process.tag], !link.path.isUnheard,
+            context.now - link.path.heardAt > context.detection.probing(link)
+        else { return }
+        let nonce: UInt64 = context.random.next()
+        delegate(probe(of: process.tag, nonce: nonce, context), &context)
+    }
+
+    /// Returns whether the leader has a quorum and was heard so lately that nobody may replace it.
+    static func hearsLeader(_ context: Context) -> Bool {
+        guard context.peers.leaderHasQuorum, let link = context.peers[context.log.epoch.proposer]
+        else { return false }
+        return context.now - link.detector.lastResponse - link.timer.slack < context.detection.lease
+    }
+
+    /// Probes a member if it is silent, and returns whether to suspect it.
+    ///
+    /// Answers to indirect probes count until the silence has lasted for `vouching`.
+    static func watch(_ process: ProcessID, vouching: Duration, _ context: inout Context) -> Bool {
+        guard let link = context.peers[process.tag] else { return true }
+        let since: Instant = max(link.detector.lastResponse, context.log.viewSince)
+        let silence: Duration = context.now - since
+        let start: Duration = context.detection.probing(link)
+        guard silence > start else {
+            if link.detector.probeCount > 0 {
+                context.peers.update(process.tag) { $0.detector.stopProbing() }
+            }
+            return false
+        }
+        probeIfDue(process, &context)
+        let limit: Duration = context.detection.suspicion(link)
+        guard silence > limit else { return false }
+        if link.detector.isVouchedFor(since: context.now - limit), silence < vouching {
+            return false
+        }
+        // A process that hears nobody at all is probably cut off itself. Non-members count too,
+        // because every other member may have restarted.
+        return context.view?.members.count ?? 1 < 3 || silence >= limit * 3
+            || context.peers.all.contains {
+                $0.process.tag != process.tag && $0.lastHeard >= since + start
+            }
+    }
+
+    private static func probeIfDue(_ process: ProcessID, _ context: inout Context) {
+        let next: FailureDetector.Probe?? = context.updateLink(process.tag) {
+            $0.detector.takeProbe(slack: $0.timer.slack, now: $1)
+        }
+        guard case let due?? = next else { return }
+        let nonce: UInt64 = context.random.next()
+        let probe: Message.Probe = probe(of: process.tag, nonce: nonce, context)
+        context.sendDirectly(.probe(probe), to: process)
+        if due == .directAndHelpers { delegate(probe, &context) }
+    }
+
+    private static func delegate(_ probe: Message.Probe, _ context: inout Context) {
+        var helpers: [ProcessID] = (context.view?.members ?? []).map(\.process).filter {
+            $0.tag != context.me.tag && $0.tag != probe.target && context.isDirect($0)
+        }
+        if helpers.count > helperCount { helpers.shuffle(using: &context.random) }
+        for helper in helpers.prefix(helperCount) {
+            context.sendDirectly(.probeRequest(probe), to: helper)
+        }
+    }
+}

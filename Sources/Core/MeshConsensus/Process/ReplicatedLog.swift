@@ -1,0 +1,305 @@
+import MeshWire
+
+/// The state that a process keeps on its disk, if it has one: the log, its state machine and the promise.
+///
+/// A durable process promises and acknowledges only what is stored. While its disk fails, it is
+/// *halted* and silent, so the others go on as if it had crashed.
+struct ReplicatedLog: Sendable {
+    let owner: ProcessID
+    let pristine: any StateMachine
+    let digest: @Sendable ([UInt8]) -> Digest
+    let verify: @Sendable (Command) -> Bool
+    private(set) var policy: PartitionPolicy
+    /// The hash at the start of the log; `nil` until the room is known.
+    private(set) var genesis: Digest?
+    private(set) var roomTag: UInt64 = 0
+    private(set) var promised: Epoch = .zero
+    private(set) var chain: Log = Log(base: .zero, hash: .zero)
+    private(set) var commit: UInt64 = 0
+    private(set) var replica: Replica
+    /// The states at the start of views that lost members, oldest first; merges start from them.
+    private(set) var checkpoints: [Replica] = []
+    /// The newest view in the log, and when this process installed one.
+    private(set) var view: View?
+    private(set) var viewSince: Instant
+    /// The state of a lost branch, shown until the next view commits so that positions never fall.
+    private var displayed: Replica?
+    /// Whether this process continued a room of which it had only the keys.
+    private(set) var isResumed: Bool = false
+    private var discards: DiscardTracker = DiscardTracker()
+    private var writer: LogWriter?
+
+    init(
+        owner: ProcessID,
+        policy: PartitionPolicy,
+        machine: any StateMachine,
+        digest: @escaping @Sendable ([UInt8]) -> Digest,
+        verify: @escaping @Sendable (Command) -> Bool,
+        now: Instant
+    ) {
+        (self.owner, self.policy, pristine, viewSince) = (owner, policy, machine, now)
+        (self.digest, self.verify) = (digest, verify)
+        replica = Replica(machine: machine, genesis: .zero)
+        writer = owner.isDurable ? LogWriter() : nil
+    }
+
+    var head: UInt64 { chain.head }
+    var epoch: Epoch { view?.epoch ?? .zero }
+    var isMember: Bool { view?.contains(owner) ?? false }
+    /// Whether nothing above the view was promised, so that its entries may be acknowledged.
+    var isActive: Bool { view?.epoch == promised }
+    var isViewCommitted: Bool { view.map { commit >= $0.start.index } ?? false }
+    /// Whether the view went on without a majority after a timeout, and so is a branch to be merged.
+    var isForcedBranch: Bool { view?.forced == true && view?.primary == false }
+    var needsMajority: Bool { policy.isMajority && !isForcedBranch }
+
+    // Testing `displayed` first avoids copying a whole replica.
+    var showsLostBranch: Bool { displayed != nil }
+    var machine: any StateMachine { displayed?.machine ?? replica.machine }
+    var applied: Position { (showsLostBranch ? displayed?.applied : nil) ?? replica.applied }
+    var appliedHash: Digest {
+        (showsLostBranch ? displayed?.appliedHash : nil) ?? replica.appliedHash
+    }
+    var commitPosition: Position {
+        showsLostBranch ? applied : chain.position(at: commit) ?? replica.applied
+    }
+    var shownEstranged: [ProcessID] {
+        (showsLostBranch ? displayed?.estranged : nil) ?? replica.estranged
+    }
+
+    /// The configurations that a primary view must outweigh, as far as this log shows.
+    var required: [PrimaryConfiguration] {
+        guard let view else { return isResumed ? [.unknown] : [] }
+        guard view.primary else { return view.required }
+        var own: PrimaryConfiguration = PrimaryConfiguration(
+            epoch: view.epoch,
+            tags: view.voters,
+            isCommitted: isViewCommitted,
+            isForced: view.forced
+        )
+        own.isDurable = view.isDurable
+        return isViewCommitted ? [own] : (view.required + [own]).united()
+    }
+
+    /// Returns the hash at the start of every log of a room.
+    func genesis(of room: RoomID, policy: PartitionPolicy) -> Digest {
+        var writer: ByteWriter = ByteWriter(capacity: 128)
+        writer.write("huddle/1 genesis".utf8)
+        writer.write(UInt8(0))
+        writer.write(room)
+        policy.encode(into: &writer)
+        return digest(writer.bytes)
+    }
+
+    /// Returns the entries from `first` through `last` that fit into `budget` bytes, and at least one.
+    func entries(from first: UInt64, through last: UInt64, budget: Int) -> [Entry] {
+        var batch: [Entry] = []
+        var size: Int = 0
+        while batch.count < ConsensusLimits.entriesPerMessage, first + UInt64(batch.count) <= last,
+            let entry = chain[first + UInt64(batch.count)]
+        {
+            size += entry.bytes.count + 4
+            if !batch.isEmpty, size > budget { break }
+            batch.append(entry)
+        }
+        return batch
+    }
+
+    // MARK: Writing
+
+    /// Starts an empty log.
+    mutating func start(genesis: Digest, policy: PartitionPolicy, isResumed: Bool = false) {
+        (self.genesis, self.policy, self.isResumed) = (genesis, policy, isResumed || self.isResumed)
+        roomTag = genesis.words.0.byteSwapped & 0xffff_ffff_ffff
+        (chain, commit, view) = (Log(base: .zero, hash: genesis), 0, nil)
+        replica = Replica(machine: pristine, genesis: genesis)
+    }
+
+    mutating func promise(_ epoch: Epoch) {
+        assert(epoch > promised)
+        promised = epoch
+    }
+
+    mutating func append(_ entry: Entry) { chain.append(entry, digest: digest) }
+
+    /// Appends a leader's new entry, whose signature was verified, and returns its position.
+    @discardableResult mutating func sequence(_ body: EntryBody) -> Position {
+        let position: Position = Position(epoch: epoch, index: head + 1)
+        append(Entry(position: position, body: body))
+        chain.markVerified(position.index)
+        return position
+    }
+
+    /// Appends an entry of a view that this process has not installed.
+    mutating func learn(_ entry: Entry) {
+        if case .view(let next) = entry.body { view = next }
+        append(entry)
+    }
+
+    /// Makes a view current, whose entry is in the log.
+    mutating func install(_ next: View, now: Instant) {
+        assert(next.start.index <= head && commit <= head)
+        (view, viewSince) = (next, now)
+    }
+
+    /// Cuts the log where a new view starts.
+    mutating func truncate(after index: UInt64) {
+        assert(index >= replica.applied.index)
+        chain.truncate(after: index)
+        commit = min(commit, head)
+    }
+
+    /// Replaces the entries after `index`, and returns to the newest view that the log then has.
+    mutating func replace(after index: UInt64, with entries: [Entry]) {
+        chain.truncate(after: index)
+        for entry in entries { append(entry) }
+        assert(commit <= head)
+        view = newestView
+    }
+
+    /// Continues from a snapshot.
+    ///
+    /// A learner takes the snapshot's view at once; a member's old branch ends here.
+    mutating func restore(_ snapshot: Replica, isLearner: Bool) {
+        chain = Log(base: snapshot.applied, hash: snapshot.appliedHash)
+        (replica, commit) = (snapshot, snapshot.applied.index)
+        if isLearner { view = snapshot.view } else { (displayed, checkpoints) = (nil, []) }
+    }
+
+    /// Continues with the entries of another branch, after `base` or else after the applied state.
+    mutating func switchBranch(to other: Log, base: Replica?, showsOldState: Bool) {
+        if let base {
+            if displayed == nil, showsOldState { displayed = replica }
+            (replica, commit) = (base, base.applied.index)
+            checkpoints.removeAll { $0.applied.index >= base.applied.index }
+            if !chain.holds(other.base.index, other.baseHash) {
+                (chain, checkpoints) = (Log(base: other.base, hash: other.baseHash), [])
+            }
+        }
+        chain.truncate(after: other.base.index)
+        commit = min(commit, head)
+        for entry in other.entries { learn(entry) }
+    }
+
+    /// Returns the commands after `fork` that are neither in another branch nor merged into it.
+    mutating func discard(after fork: UInt64, for other: DiscardTracker.Branch) -> [DiscardedEntry]
+    {
+        var tracker: DiscardTracker = discards
+        defer { discards = tracker }
+        return tracker.discard(after: fork, of: self, for: other)
+    }
+
+    private var newestView: View? {
+        for entry in chain.entries.reversed() {
+            if case .view(let view) = entry.body { return view }
+        }
+        return replica.view
+    }
+
+    // MARK: Applying
+
+    mutating func commit(through index: UInt64) {
+        assert(index > commit && index <= head)
+        commit = index
+    }
+
+    /// Stops showing a lost branch once the view has committed, and returns whether it did.
+    mutating func revealCommittedView() -> Bool {
+        guard showsLostBranch, isViewCommitted else { return false }
+        displayed = nil
+        return true
+    }
+
+    /// Applies the next committed entry, if there is one.
+    mutating func applyNext() -> (entry: Entry, effect: Replica.Effect)? {
+        guard replica.applied.index < commit, let entry = chain[replica.applied.index + 1] else {
+            if replica.estranged.isEmpty, !checkpoints.isEmpty { checkpoints.removeAll() }
+            return nil
+        }
+        if case .view(let next) = entry.body, replica.losesMembers(next) {
+            checkpoints.append(replica)
+            if checkpoints.count > ConsensusLimits.checkpoints { checkpoints.removeFirst() }
+        }
+        let effect: Replica.Effect = replica.apply(entry, verify: verify)
+        if case .noop = entry.body, case .command(let command, _) = effect {
+            chain.markConfirming(entry.position.index, command)
+        }
+        return (entry, effect)
+    }
+
+    /// Returns the discarded first run of a command whose second run had another result.
+    mutating func settle(_ command: Command, result: [UInt8]) -> DiscardedEntry? {
+        discards.settle(command, result: result, machine: replica.machine)
+    }
+
+    /// Drops old entries if the log is large; `slowest` returns the last index that all followers hold.
+    mutating func compact(_ limits: ConsensusConfiguration, slowest: () -> UInt64) {
+        guard
+            chain.entries.count > limits.compactionEntries
+                || chain.byteCount > limits.compactionBytes
+        else { return }
+        var last: UInt64 = replica.applied.index
+        if chain.byteCount < limits.logBytesMaximum {
+            last = min(last, slowest(), checkpoints.first?.applied.index ?? .max)
+            last -= min(last, UInt64(limits.keptEntries))
+            // Large steps spread the cost of moving the array.
+            guard last > chain.base.index &+ 256 else { return }
+        }
+        chain.compact(through: last)
+    }
+
+    // MARK: Storage
+
+    var isHalted: Bool { writer?.retryAt != nil }
+    var isDiskFast: Bool { writer?.isFast == true }
+    var isPromiseStored: Bool { writer?.storedPromise ?? promised == promised }
+    var storedHead: UInt64 { writer?.storedHead(of: chain) ?? head }
+    var writeDeadline: Instant? { writer?.deadline }
+
+    /// Whether the view's entry is on disk, with the merge entry that may follow it.
+    var isViewStored: Bool {
+        guard let start = view?.start.index, writer != nil else { return true }
+        if case .merge? = chain[start + 1]?.body { return storedHead > start }
+        return storedHead >= start
+    }
+
+    func diskDelay(now: Instant) -> Duration { writer?.delay(now: now) ?? .zero }
+
+    mutating func resume(now: Instant) { writer?.resume(now: now) }
+
+    mutating func recover(_ state: RecoveredState) {
+        precondition(state.kind == owner.kind, "a process recovers only its own store")
+        start(genesis: state.header.genesis, policy: state.header.policy)
+        (chain, replica, checkpoints) = (state.log, state.replica, state.checkpoints)
+        commit = max(state.header.commit, replica.applied.index)
+        (view, promised, writer) = (newestView, state.header.promised, LogWriter(state))
+    }
+
+    /// Returns the write that brings the disk up to date, if one is due.
+    mutating func nextWrite(pendingBranch: Message.Branch?, now: Instant) -> StorageWrite? {
+        guard let genesis, var writer = writer.take() else { return nil }
+        defer { self.writer = writer }
+        let header: StorageHeader = StorageHeader(
+            incarnation: owner.incarnation,
+            policy: policy,
+            genesis: genesis,
+            promised: promised,
+            commit: commit,
+            headHash: chain.headHash,
+            pendingBranch: pendingBranch
+        )
+        return writer.nextWrite(
+            header,
+            log: chain,
+            isViewCommitted: isViewCommitted,
+            replicas: { checkpoints + [replica] },
+            digest: digest,
+            now: now
+        )
+    }
+
+    /// Returns `false` if the write is not the one in flight.
+    mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
+        writer?.finish(id, isStored: isStored, now: now) == true
+    }
+}

@@ -1,0 +1,123 @@
+import MeshWire
+
+/// What a leader knows about one follower, and the entries that it sends to it.
+struct FollowerProgress: Sendable {
+    /// The bytes of entries that fit into one datagram.
+    private static let batchBytes: Int = 900
+
+    let process: ProcessID
+    /// Whether the follower has confirmed the view.
+    private(set) var isInstalled: Bool = false
+    private(set) var respondedAt: Instant
+    /// The latest heartbeat that it answered, and the epoch that it had promised then.
+    private(set) var answered: UInt32 = 0
+    private(set) var promised: Epoch
+    private var replication: ReplicationProgress
+    /// The index up to which it has the log on disk, if it has a disk.
+    private var stored: UInt64 = 0
+    /// When it last acknowledged entries, or asked for some.
+    private var progressAt: Instant
+    /// The commit index that it was last sent, and when it was last sent a heartbeat.
+    private var sentCommit: UInt64 = 0
+    private var heartbeatAt: Instant = .zero
+
+    init(_ process: ProcessID, epoch: Epoch, now: Instant) {
+        (self.process, promised, respondedAt, progressAt) = (process, epoch, now, now)
+        replication = ReplicationProgress(match: 0, now: now)
+    }
+
+    /// The last entry that the follower holds.
+    var match: UInt64 { isInstalled ? replication.match : 0 }
+    /// The last entry for which it counts towards a commit.
+    var vote: UInt64 { isInstalled && process.isDurable ? stored : match }
+
+    /// Returns whether it has stopped on its way into the view.
+    func isStalled(_ context: Context) -> Bool {
+        !isInstalled && context.now - progressAt > context.timeout(.memberInstall, for: process)
+    }
+
+    /// Returns when unacknowledged entries are sent again; later to a follower that is silent.
+    func resendDeadline(_ context: Context) -> Instant {
+        guard isInstalled, match < context.log.head else { return .distantFuture }
+        let timeout: Duration = max(
+            context.peers.roundTripTimeout(process.tag),
+            Timeout.shortestRoundTrip
+        )
+        let isHeard: Bool = replication.sentAt - respondedAt < Timeout.shaky
+        return (replication.sentAt + timeout * 2 + (isHeard ? .zero : Timeout.silentResend)).next
+    }
+
+    func lacksCommit(_ commit: UInt64) -> Bool { isInstalled && sentCommit < commit }
+
+    mutating func recordResponse(now: Instant) { respondedAt = now }
+
+    mutating func recordProgress(now: Instant) { progressAt = now }
+
+    mutating func recordInstall(through head: UInt64, now: Instant) {
+        guard !isInstalled else { return }
+        (isInstalled, stored, progressAt, sentCommit) = (true, head, now, 0)
+        replication = ReplicationProgress(match: head, now: now)
+    }
+
+    mutating func recordAnswer(_ answer: Message.Heartbeat) {
+        // Answers can overtake each other.
+        if answer.sequence >= answered { (answered, promised) = (answer.sequence, answer.promised) }
+    }
+
+    mutating func acknowledge(_ index: UInt64, stored: UInt64, now: Instant) {
+        assert(isInstalled)
+        if replication.acknowledge(index) { progressAt = now }
+        self.stored = max(self.stored, min(stored, index))
+    }
+
+    mutating func recordHead(_ head: UInt64, asOf time: Instant, timeout: Duration, now: Instant) {
+        replication.recordHead(head, asOf: time, timeout: timeout, now: now)
+    }
+
+    mutating func recordGap(at index: UInt64, timeout: Duration, now: Instant) {
+        replication.recordGap(at: index, timeout: timeout, now: now)
+    }
+
+    /// Sends a heartbeat, unless the link is so slow that its timeouts leave room for fewer.
+    mutating func send(_ heartbeat: Message.Heartbeat, _ context: inout Context) {
+        let slack: Duration = context.peers[process.tag]?.networkSlack(now: context.now) ?? .zero
+        guard
+            sentCommit < heartbeat.commit
+                || context.now - heartbeatAt >= min(slack / 2, Timeout.longestHeartbeatGap)
+        else { return }
+        context.send(.heartbeat(heartbeat), to: process)
+        (sentCommit, heartbeatAt) = (heartbeat.commit, context.now)
+    }
+
+    /// Sends the entries that the follower lacks, as far as the window allows.
+    mutating func replicate(_ context: inout Context) {
+        let head: UInt64 = context.log.head
+        guard isInstalled, match != head else { return }
+        if context.now >= resendDeadline(context) { replication.timeOut(now: context.now) }
+        guard replication.next > context.log.chain.base.index else {
+            // The entries are compacted away, so the follower is dropped and returns with a snapshot.
+            return (isInstalled, progressAt) = (false, .zero - Timeout.longAgo)
+        }
+        while replication.maySend(upTo: head),
+            let hash = context.log.chain.hash(at: replication.next - 1)
+        {
+            var append: Message.Append = Message.Append(
+                previous: replication.next - 1,
+                previousHash: hash,
+                commit: context.log.commit,
+                entries: context.log.entries(
+                    from: replication.next,
+                    through: head,
+                    budget: Self.batchBytes
+                )
+            )
+            // A follower that reports this gap may have been unable to restore the payloads.
+            let isElided: Bool =
+                replication.next != replication.reportedGap
+                && append.elidePayloads(of: Origin(process))
+            context.send(.append(append), to: process, flags: isElided ? MessageHeader.elided : 0)
+            replication.recordSent(append.entries.count, now: context.now)
+            sentCommit = append.commit
+        }
+    }
+}

@@ -1,0 +1,295 @@
+import MeshWire
+
+/// Retries this process's commands and reads, and completes each exactly once.
+struct RequestTracker: Sendable {
+    private struct Write: Sendable {
+        let ticket: Ticket
+        let command: Command
+        var sentAt: Instant
+        var interval: Duration = .zero
+        /// The leader's answer, which waits until this process has applied the command.
+        var answer: Completion?
+    }
+
+    private struct Read: Sendable {
+        let ticket: Ticket
+        let level: ReadLevel
+        let after: Position
+        var sentAt: Instant
+        /// The position to wait for; `nil` until the leader has named it.
+        var position: Position?
+    }
+
+    /// The most commands that are retried at once, besides those that wait for a confirmation.
+    private static let window: Int = 64
+
+    /// Ordered by sequence number.
+    private var writes: [Write] = []
+    private var reads: [Read] = []
+    private var lastTicket: UInt64 = 0
+    private var lastSequence: UInt64 = 0
+
+    var isIdle: Bool { writes.isEmpty && reads.isEmpty }
+    var summary: String { "pending \(writes.count), reads \(reads.count)" }
+
+    func command(_ sequence: UInt64) -> Command? { index(of: sequence).map { writes[$0].command } }
+
+    /// Returns the lowest sequence number that is neither answered nor in the history.
+    ///
+    /// A command that waits for its confirmation holds up nothing, because that can take long.
+    func floor(_ context: Context) -> UInt64 {
+        writes.first { !context.log.replica.isUnconfirmed($0.command.origin, $0.command.sequence) }?
+            .command.sequence ?? lastSequence &+ 1
+    }
+
+    // MARK: New requests
+
+    mutating func add(_ command: Command, _ context: Context) throws(SubmitError) -> Ticket {
+        if context.log.isHalted { throw .noStore }
+        if context.role == .suspended { throw Quorum.shortage(context) }
+        guard context.role == .member || context.role == .leader, !context.isLeaving else {
+            throw .notJoined
+        }
+        guard command.payload.count <= Limits.commandBytes else {
+            throw .tooLarge(limit: Limits.commandBytes)
+        }
+        guard command.origin == Origin(context.me) else { throw .badSignature }
+        guard command.sequence > lastSequence else { throw .sequenceReused }
+        guard writes.count < ConsensusLimits.pending else { throw .busy }
+        let ticket: Ticket = takeTicket()
+        lastSequence = command.sequence
+        writes.append(
+            Write(ticket: ticket, command: command, sentAt: context.now - Timeout.overdue)
+        )
+        return ticket
+    }
+
+    /// Adds a read; in a full list, it replaces the oldest.
+    mutating func addRead(_ level: ReadLevel, after: Position, now: Instant) -> Ticket {
+        var read: Read = Read(
+            ticket: takeTicket(),
+            level: level,
+            after: after,
+            sentAt: now - Timeout.overdue
+        )
+        if level == .local { read.position = after }
+        if reads.count >= ConsensusLimits.reads { reads.removeFirst() }
+        reads.append(read)
+        return read.ticket
+    }
+
+    mutating func takeTicket() -> Ticket {
+        lastTicket += 1
+        return Ticket(value: lastTicket)
+    }
+
+    // MARK: Retrying
+
+    /// Makes all requests due, because there is a new leader or the view has become usable.
+    mutating func restart(now: Instant) {
+        let overdue: Instant = now - Timeout.overdue
+        writes = writes.map { Write(ticket: $0.ticket, command: $0.command, sentAt: overdue) }
+        for index in reads.indices where reads[index].level == .linearizable {
+            (reads[index].sentAt, reads[index].position) = (overdue, nil)
+        }
+    }
+
+    /// Returns the commands that a leader passes to its own sequencer.
+    func dueCommands(_ context: Context) -> [Command] {
+        window(context).filter { $0.sentAt < context.now }.map(\.command)
+    }
+
+    /// Returns when a read that is not confirmed is repeated.
+    func readDeadline(after timeout: Duration) -> Instant {
+        reads.reduce(.distantFuture) { $1.position == nil ? min($0, $1.sentAt + timeout) : $0 }
+    }
+
+    /// Returns the nonces of the reads that are due, and counts them as sent.
+    mutating func takeDueReads(after timeout: Duration, now: Instant) -> [UInt64] {
+        let due: [Int] = reads.indices.filter {
+            reads[$0].position == nil && now - reads[$0].sentAt >= timeout
+        }
+        for index in due { reads[index].sentAt = now }
+        return due.map { reads[$0].ticket.value }
+    }
+
+    /// Returns when ``send(to:_:)`` has something to do.
+    func deadline(for leader: ProcessID, _ context: Context) -> Instant {
+        window(context).reduce(readDeadline(after: retry(leader, context).lowerBound)) {
+            $1.answer == nil ? min($0, $1.sentAt + $1.interval) : $0
+        }
+    }
+
+    /// Sends the requests that are due to another process that leads.
+    mutating func send(to leader: ProcessID, _ context: inout Context) {
+        let (floor, retry): (UInt64, ClosedRange<Duration>) = (
+            floor(context), retry(leader, context)
+        )
+        for index in window(context).indices
+        where writes[index].answer == nil
+            && context.now - writes[index].sentAt >= writes[index].interval
+        {
+            writes[index].sentAt = context.now
+            writes[index].interval = min(
+                max(retry.lowerBound, writes[index].interval * 2),
+                retry.upperBound
+            )
+            let command: Command = writes[index].command
+            context.send(.propose(floor: min(floor, command.sequence), command), to: leader)
+        }
+        for nonce in takeDueReads(after: retry.lowerBound, now: context.now) {
+            context.send(.readIndex(nonce: nonce), to: leader)
+        }
+    }
+
+    private func window(_ context: Context) -> ArraySlice<Write> {
+        writes.prefix(Self.window + context.log.replica.unconfirmed.count)
+    }
+
+    /// Returns the first and the longest retry interval; the cap disregards a timeout inflated by a pause.
+    private func retry(_ leader: ProcessID, _ context: Context) -> ClosedRange<Duration> {
+        let longest: Duration = context.timeout(.longestRequestRetry, for: leader)
+        let first: Duration = max(
+            Timeout.shortestRequestRetry,
+            context.peers.roundTripTimeout(leader.tag) * 2
+        )
+        return min(first, longest)...longest
+    }
+
+    // MARK: Completing
+
+    mutating func receive(_ reply: Message.Reply, _ context: inout Context) {
+        guard let index = index(of: reply.sequence) else { return }
+        guard reply.status == .done else { return refuse(reply.sequence, reply.status, &context) }
+        guard writes[index].command.level != .sequenced else {
+            return didSequence(reply.sequence, at: reply.position, &context)
+        }
+        writes[index].answer = Completion(
+            position: reply.position,
+            result: reply.result,
+            isPrimary: reply.isPrimary
+        )
+        completeAnswered(&context)
+    }
+
+    /// Fails a command, unless the refusal is temporary.
+    mutating func refuse(
+        _ sequence: UInt64,
+        _ status: Message.Reply.Status,
+        _ context: inout Context
+    ) {
+        let error: SubmitError? =
+            switch status {
+            case .done, .busy, .notMember: nil
+            case .badSignature: .badSignature
+            case .notPrimary: .notPrimary
+            case .expired: .originExpired
+            case .noStore: .noStore
+            }
+        if let error { complete(sequence, with: .failure(error), &context) }
+    }
+
+    mutating func didSequence(_ sequence: UInt64, at position: Position, _ context: inout Context) {
+        let completion: Completion = Completion(
+            position: position,
+            result: [],
+            isPrimary: context.isPrimary
+        )
+        complete(sequence, with: .success(completion), &context)
+    }
+
+    /// Completes an applied command of this process, unless it waits for all members.
+    mutating func didApply(_ command: Command, _ context: inout Context) {
+        guard command.origin == Origin(context.me), command.level != .all,
+            let outcome = context.log.replica.answer(to: CommandKey(command)).outcome
+        else { return }
+        complete(command, outcome, isPrimary: context.log.replica.view?.primary ?? false, &context)
+    }
+
+    /// Completes a leader's own commands that are applied and, if they ask for that, held by all.
+    mutating func completeApplied(heldByAll: UInt64, _ context: inout Context) {
+        for command in writes.map(\.command) {
+            guard let outcome = context.log.replica.answer(to: CommandKey(command)).outcome,
+                command.level != .all || context.log.replica.index(of: outcome) <= heldByAll
+            else { continue }
+            complete(command, outcome, isPrimary: context.isPrimary, &context)
+        }
+    }
+
+    mutating func confirmRead(_ nonce: UInt64, at position: Position) {
+        for index in reads.indices
+        where reads[index].ticket.value == nonce && reads[index].level == .linearizable {
+            reads[index].position = max(position, reads[index].after)
+        }
+    }
+
+    /// Completes the commands and reads whose position this process has applied.
+    mutating func completeReached(_ context: inout Context) {
+        guard !isIdle else { return }
+        completeAnswered(&context)
+        let applied: Position = context.log.applied
+        reads.removeAll { read in
+            guard let position = read.position, position <= applied else { return false }
+            context.emit(.readReady(read.ticket, applied))
+            return true
+        }
+    }
+
+    /// Refuses the reads that wait for a quorum, because there is none.
+    mutating func refuseUnconfirmedReads(_ context: inout Context) {
+        let error: SubmitError = Quorum.shortage(context)
+        for read in reads where read.position == nil {
+            context.emit(.readRefused(read.ticket, error))
+        }
+        reads.removeAll { $0.position == nil }
+    }
+
+    /// Fails all commands; reads are refused if the disk is the cause, and else dropped.
+    mutating func failAll(with error: SubmitError, _ context: inout Context) {
+        for read in reads where error == .noStore { context.emit(.readRefused(read.ticket, error)) }
+        for write in writes { context.emit(.completed(write.ticket, .failure(error))) }
+        (writes, reads) = ([], [])
+    }
+
+    private mutating func completeAnswered(_ context: inout Context) {
+        for write in writes {
+            guard let answer = write.answer, answer.position <= context.log.applied else {
+                continue
+            }
+            complete(write.command.sequence, with: .success(answer), &context)
+        }
+    }
+
+    private mutating func complete(
+        _ command: Command,
+        _ outcome: Origins.Outcome,
+        isPrimary: Bool,
+        _ context: inout Context
+    ) {
+        let completion: Completion = Completion(
+            position: outcome.position,
+            result: outcome.result,
+            isPrimary: isPrimary
+        )
+        complete(command.sequence, with: .success(completion), &context)
+    }
+
+    private mutating func complete(
+        _ sequence: UInt64,
+        with result: Result<Completion, SubmitError>,
+        _ context: inout Context
+    ) {
+        guard let index = index(of: sequence) else { return }
+        let write: Write = writes.remove(at: index)
+        // A view without disks may have inherited the command and committed it.
+        let isStored: Bool =
+            context.view?.isDurable == true
+            && (context.log.isViewCommitted || context.log.replica.view?.isDurable == true)
+        let isRefused: Bool = write.command.level == .durable && !isStored
+        context.emit(.completed(write.ticket, isRefused ? .failure(.noStore) : result))
+    }
+
+    private func index(of sequence: UInt64) -> Int? {
+        writes.firstIndex { $0.command.sequence == sequence }
+    }
+}

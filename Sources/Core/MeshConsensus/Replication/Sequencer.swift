@@ -1,0 +1,253 @@
+import MeshWire
+
+/// Identifies a command across its retries.
+struct CommandKey: Hashable, Sendable {
+    let origin: Origin
+    var sequence: UInt64
+}
+
+extension CommandKey {
+    init(_ command: Command) { self.init(origin: command.origin, sequence: command.sequence) }
+}
+
+/// Appends each command to a leader's log once and in its origin's order, and answers other members.
+struct Sequencer: Sendable {
+    /// What became of a command.
+    enum Decision {
+        /// It is in the log already, or its origin will retry.
+        case pending
+        /// It had been applied, and its answer may be due.
+        case applied
+        case appended(Position)
+        case refused(Message.Reply.Status)
+    }
+
+    /// An answer that is owed once the log is committed up to `index`.
+    private struct Waiter: Sendable {
+        let key: CommandKey
+        let index: UInt64
+        let process: ProcessID
+        let level: WriteLevel
+    }
+
+    private struct PaceKey: Hashable, Sendable {
+        let node: NodeID
+        let pace: Pace
+    }
+
+    /// The indexes of the commands that are in the log and not applied.
+    private var sequenced: [CommandKey: UInt64] = [:]
+    /// The commands that overtook an earlier one of their origin.
+    private var held: [CommandKey: Command] = [:]
+    /// The confirmations that are in the log and not applied.
+    private var confirmations: Int = 0
+    /// When each node's paced commands so far are paid for.
+    private var paced: [PaceKey: Instant] = [:]
+    private var budget: CommandBudget = CommandBudget()
+    private var waiters: [Waiter] = []
+
+    var summary: String {
+        "sequenced \(sequenced.count) held \(held.count) waiters \(waiters.count)"
+    }
+
+    func contains(_ key: CommandKey) -> Bool { sequenced[key] != nil }
+
+    mutating func didApply(_ entry: Entry, epoch: Epoch) {
+        if let command = entry.command { sequenced[CommandKey(command)] = nil }
+        if case .noop = entry.body, entry.position.epoch == epoch {
+            confirmations = max(confirmations - 1, 0)
+        }
+    }
+
+    /// Appends a `noop` for each applied command that waits for a primary leader, and returns whether it did.
+    ///
+    /// By now a quorum of the primary view holds the command, so every later primary has it too.
+    mutating func confirm(_ context: inout Context) -> Bool {
+        let count: Int = context.log.replica.unconfirmed.count
+        guard confirmations < count else { return false }
+        for _ in exchange(&confirmations, with: count)..<count { context.log.sequence(.noop) }
+        return true
+    }
+
+    /// Removes and returns the held command that follows one that is in the log.
+    mutating func takeHeld(after key: CommandKey, _ context: Context) -> Command? {
+        guard !held.isEmpty, key.sequence < .max, isKnown(key, context) else { return nil }
+        return held.removeValue(forKey: CommandKey(origin: key.origin, sequence: key.sequence + 1))
+    }
+
+    /// Decides on a command of `process`, or of this process if that is `nil`.
+    ///
+    /// `floor` is the origin's oldest unanswered sequence number. `isSubmitted` tells which of this
+    /// process's numbers are in use.
+    mutating func order(
+        _ command: Command,
+        floor: UInt64,
+        of process: ProcessID?,
+        isAdmitting: Bool,
+        isSubmitted: (UInt64) -> Bool,
+        _ context: inout Context
+    ) -> Decision {
+        let key: CommandKey = CommandKey(command)
+        let applied: UInt64 = context.log.replica.applied.index
+        guard !context.log.replica.isUnconfirmed(key.origin, key.sequence) else {
+            return owe(command, to: process, at: applied)
+        }
+        switch context.log.replica.answer(to: key) {
+        case .expired: return .refused(.expired)
+        case .refused: return .refused(.notPrimary)
+        case .done(let outcome):
+            owe(command, to: process, at: context.log.replica.index(of: outcome))
+            return process == nil ? .pending : .applied
+        case .unknown: break
+        }
+        if let index = sequenced[key] { return owe(command, to: process, at: index) }
+        guard isAdmitting else { return .pending }
+        if let status = refusal(of: command, context) { return .refused(status) }
+        guard key.sequence >= floor, key.sequence - floor <= ConsensusLimits.pending else {
+            return .pending
+        }
+        let hasGap: Bool = (floor..<key.sequence).contains {
+            !isKnown(CommandKey(origin: key.origin, sequence: $0), context)
+                && (process != nil || isSubmitted($0))
+        }
+        guard !hasGap else {
+            if process != nil, held.count < ConsensusLimits.uncommitted { held[key] = command }
+            return .pending
+        }
+        return append(command, of: process, &context)
+    }
+
+    /// Answers the commands that are committed; `heldByAll` is the last entry that all members hold.
+    mutating func answerWaiters(heldByAll: UInt64, _ context: inout Context) {
+        waiters.removeAll { waiter in
+            guard waiter.index <= context.log.commit,
+                !context.log.replica.isUnconfirmed(waiter.key.origin, waiter.key.sequence)
+            else { return false }
+            let answer: Origins.Answer = context.log.replica.answer(to: waiter.key)
+            let outcome: Origins.Outcome? = answer.outcome
+            if let outcome, waiter.level == .all, context.log.replica.index(of: outcome) > heldByAll
+            {
+                return false
+            }
+            let status: Message.Reply.Status =
+                outcome != nil ? .done : answer == .refused ? .notPrimary : .expired
+            Self.reply(
+                status,
+                to: waiter.process,
+                sequence: waiter.key.sequence,
+                outcome: outcome,
+                &context
+            )
+            return true
+        }
+    }
+
+    static func reply(
+        _ status: Message.Reply.Status,
+        to process: ProcessID,
+        sequence: UInt64,
+        outcome: Origins.Outcome? = nil,
+        _ context: inout Context
+    ) {
+        let reply: Message.Reply = Message.Reply(
+            sequence: sequence,
+            status: status,
+            view: context.log.epoch,
+            position: outcome?.position ?? .zero,
+            isPrimary: context.isPrimary,
+            result: outcome?.result ?? []
+        )
+        context.send(.reply(reply), to: process)
+    }
+
+    private mutating func append(
+        _ command: Command,
+        of process: ProcessID?,
+        _ context: inout Context
+    ) -> Decision {
+        let (node, now): (NodeID, Instant) = (command.origin.nodeID, context.now)
+        let pace: PaceKey? = context.configuration.paces[command.type].map {
+            PaceKey(node: node, pace: $0)
+        }
+        guard pace.map({ allows($0, now: now) }) ?? true, budget.allows(node, now: now) else {
+            return .refused(.busy)
+        }
+        guard
+            process == nil && !context.configuration.verifiesOwnCommands
+                || context.log.verify(command)
+        else {
+            context.statistics.badSignatures += 1
+            return .refused(.badSignature)
+        }
+        if let pace {
+            // order: each element is judged by itself
+            if paced.count >= 4 * Limits.members { paced = paced.filter { $0.value > now } }
+            paced[pace] = pace.pace.taking(paced[pace] ?? now, at: now)
+        }
+        budget.charge(command, now: now)
+        let position: Position = context.log.sequence(.command(command))
+        sequenced[CommandKey(command)] = position.index
+        assert(sequenced.count <= ConsensusLimits.uncommitted)
+        guard let process, command.isAnsweredWhenSequenced else {
+            owe(command, to: process, at: position.index)
+            return .appended(position)
+        }
+        let outcome: Origins.Outcome = Origins.Outcome(sequence: 0, position: position, result: [])
+        Self.reply(.done, to: process, sequence: command.sequence, outcome: outcome, &context)
+        return .appended(position)
+    }
+
+    /// Returns whether a pace allows a command; half of its burst is forgiven, because packets bunch up.
+    private func allows(_ key: PaceKey, now: Instant) -> Bool {
+        let tolerance: Duration = .nanoseconds(
+            key.pace.interval.wholeNanoseconds * Int64(key.pace.burst) / 2
+        )
+        return paced[key].map { key.pace.next(after: $0) - tolerance <= now } ?? true
+    }
+
+    private func refusal(of command: Command, _ context: Context) -> Message.Reply.Status? {
+        if command.level == .durable, context.view?.isDurable == false { return .noStore }
+        if command.requiresPrimary {
+            guard context.isPrimary else { return .notPrimary }
+            let unapplied: Int = Int(context.log.head - context.log.replica.applied.index)
+            let coming: Int = context.log.chain.entries.suffix(unapplied).count {
+                $0.command?.requiresPrimary == true
+            }
+            if context.log.replica.unconfirmed.count + coming >= ConsensusLimits.unconfirmed {
+                return .busy
+            }
+        }
+        return sequenced.count < ConsensusLimits.uncommitted ? nil : .busy
+    }
+
+    private func isKnown(_ key: CommandKey, _ context: Context) -> Bool {
+        contains(key) || context.log.replica.knows(key.origin, key.sequence)
+    }
+
+    @discardableResult private mutating func owe(
+        _ command: Command,
+        to process: ProcessID?,
+        at index: UInt64
+    ) -> Decision {
+        let key: CommandKey = CommandKey(command)
+        if let process, waiters.count < ConsensusLimits.waiters,
+            !waiters.contains(where: { $0.key == key })
+        {
+            waiters.append(Waiter(key: key, index: index, process: process, level: command.level))
+        }
+        return .pending
+    }
+}
+
+extension Command { var isAnsweredWhenSequenced: Bool { level == .sequenced && !requiresPrimary } }
+
+extension Origins.Answer {
+    var outcome: Origins.Outcome? { if case .done(let outcome) = self { outcome } else { nil } }
+}
+
+extension Replica {
+    func answer(to key: CommandKey) -> Origins.Answer { origins.answer(key.origin, key.sequence) }
+
+    /// Returns an index up to which the log contains a result; one of a merged branch may lie beyond its end.
+    func index(of outcome: Origins.Outcome) -> UInt64 { min(outcome.position.index, applied.index) }
+}

@@ -1,0 +1,108 @@
+import MeshWire
+import Testing
+
+@testable import MeshConsensus
+
+@Suite("Electing a leader") struct ElectionComponentTests {
+    private static let prepare = Message.Prepare(
+        tags: [2, 3],
+        head: .zero,
+        reason: .suspicion,
+        proof: []
+    )
+
+    @Test("a follower vetoes while it hears its leader, then promises, and rejects a lower epoch")
+    func voting() {
+        var context = Context.fixture(me: 3)
+        var election = Election(now: context.now)
+        let (high, low) = (Epoch(counter: 5, proposer: 2), Epoch(counter: 4, proposer: 2))
+        for (epoch, hasLeader) in [(high, true), (high, false), (high, false), (low, false)] {
+            _ = election.receive(
+                Self.prepare,
+                of: epoch,
+                from: peer(2),
+                hasLiveLeader: hasLeader,
+                &context
+            )
+        }
+        #expect(context.takeSent() == ["reject>2", "promise>2", "promise>2", "reject>2"])
+        #expect(context.log.promised == high)
+        #expect(election.awaitsInstall(context))
+    }
+
+    @Test("members campaign in rank order")
+    func turns() {
+        var (second, third) = (Context.fixture(me: 2), Context.fixture(me: 3))
+        var elections = (Election(now: second.now), Election(now: third.now))
+        var turns = [
+            elections.0.takeTurn(against: peer(1), isSuspected: true, second),
+            elections.1.takeTurn(against: peer(1), isSuspected: true, third),
+        ]
+        third.pass(15)
+        turns.append(elections.1.takeTurn(against: peer(1), isSuspected: true, third))
+        #expect(turns == [true, false, true])
+        #expect(second.takeSent().isEmpty)
+    }
+
+    @Test("a candidate fetches the longest log before it writes its view")
+    func takeover() throws {
+        var (context, voter) = (
+            Context.fixture(me: 2, policy: .majority), Context.fixture(me: 3, policy: .majority)
+        )
+        let base = voter.log.chain.headHash
+        voter.log.sequence(.command(command(1, of: 1)))
+        var election = Election(now: context.now)
+        let members = Array(try #require(context.view).members.dropFirst())
+        _ = election.propose(Proposal(.suspicion, members: members, context), &context)
+        #expect(context.takeSent() == ["prepare>3", "prepare>1"])
+        let epoch = context.log.promised
+        #expect(
+            election.receive(Message.Promise(voter), of: epoch, from: peer(3), &context).isEmpty
+        )
+        #expect(context.takeSent() == ["fetch>3"])
+        let batch = Message.Append(
+            previous: 1,
+            previousHash: base,
+            commit: 1,
+            entries: voter.log.entries(from: 2, through: 2, budget: 900)
+        )
+        guard
+            case .lead(let install, _)? = election.receive(fetched: batch, from: peer(3), &context)
+                .last
+        else { throw Unexpected() }
+        #expect(install.previousHash == voter.log.chain.headHash)
+        #expect(install.view?.tags == [2, 3])
+        #expect(install.view?.primary == true)
+    }
+
+    @Test("without a majority a candidate writes nothing, and backs off")
+    func minority() {
+        var context = Context.fixture(me: 3, policy: .majority)
+        var election = Election(now: context.now)
+        _ = election.campaign(
+            Proposal(.suspicion, members: [context.newMember], context),
+            prefersQuorum: false,
+            &context
+        )
+        context.pass(100)
+        #expect(election.tick(prefersQuorum: false, &context).map(kind) == ["abandoned"])
+        #expect((context.log.head, context.log.promised.counter) == (1, 1))
+        #expect(election.campaignAt == context.now + .milliseconds(50))
+    }
+
+    @Test(
+        "a member without news of a quorum is suspended, and starts a branch after the survivor timeout"
+    )
+    func suspension() {
+        var context = Context.fixture(me: 2, policy: .majority(survivor: .seconds(5)))
+        var watch = QuorumWatch(now: context.now)
+        let election = Election(now: context.now)
+        var actions: [QuorumWatch.Action?] = []
+        for step in [290, 20, 5000, 100] {
+            context.pass(step)
+            actions.append(watch.tick(leadsQuorum: false, election: election, context))
+            if actions.last == .suspend, context.become(.suspended) { watch.didSuspend(context) }
+        }
+        #expect(actions == [nil, .suspend, nil, .startBranch])
+    }
+}

@@ -1,0 +1,168 @@
+import MeshWire
+import Testing
+
+@testable import MeshConsensus
+
+@Suite("Joining, leaving and merging") struct MembershipComponentTests {
+    private func join(_ context: Context) -> Message.Join {
+        Message.Join(
+            ability: 0,
+            policy: 255,
+            heads: [.init(index: context.log.head, hash: context.log.chain.headHash)]
+        )
+    }
+
+    @Test("a joiner gets a compacted log as a snapshot, in chunks")
+    func snapshot() {
+        var (source, learner) = (Context.fixture(me: 1), Context.outsider(4))
+        for sequence in 1...2000 { source.log.sequence(.command(command(UInt64(sequence), of: 2))) }
+        source.commitAll()
+        var limits = source.configuration
+        limits.compactionEntries = 0
+        source.log.compact(limits) { .max }
+        source.connect(4)
+        learner.connect(1)
+        var (server, joiner) = (SnapshotServer(), Joiner(now: learner.now))
+        let header = MessageHeader(sender: 1, receiver: 4, epoch: source.log.epoch, roomTag: 0)
+        joiner.add(peer(1), now: learner.now)
+        joiner.askNext(&learner)
+        for _ in 0..<4 {
+            for (_, message) in learner.takeMessages() {
+                if case .join(let join) = message { server.teach(join, to: peer(4), &source) }
+                if case .chunkRequest(let request) = message {
+                    server.receive(request, from: peer(4), &source)
+                }
+            }
+            for (_, message) in source.takeMessages().reversed() {
+                _ = joiner.receive(message, header: header, from: peer(1), &learner)
+            }
+        }
+        #expect(learner.log.appliedHash == source.log.appliedHash)
+        #expect((source.statistics.snapshotsServed, learner.statistics.snapshotsTaken) == (1, 1))
+    }
+
+    @Test("redirects cannot grow the list of contacts without bound")
+    func redirects() {
+        var context = Context.outsider(200)
+        var joiner = Joiner(now: context.now)
+        for tag in 1...100 as ClosedRange<UInt64> { context.connect(tag) }
+        joiner.add(peer(1), now: context.now)
+        joiner.askNext(&context)
+        for tag in 1..<100 as Range<UInt64> {
+            let header = MessageHeader(sender: tag, receiver: 200, epoch: .zero, roomTag: 0)
+            _ = joiner.receive(
+                .offer(.redirect(peer(tag + 1))),
+                header: header,
+                from: peer(tag),
+                &context
+            )
+        }
+        #expect(joiner.isLearning(from: peer(100)))
+        #expect(!joiner.knows(peer(50)))
+    }
+
+    @Test("the next view has the learners that are ready, and lacks suspects and leavers")
+    func nextView() throws {
+        var context = Context.fixture(me: 1)
+        var membership = MembershipManager()
+        #expect(membership.admit(join(context), of: peer(4), &context) == true)
+        #expect(
+            membership.admit(
+                Message.Join(ability: 0, policy: 255, heads: []),
+                of: peer(5),
+                &context
+            ) == true
+        )
+        #expect(!membership.isChangeDue(now: context.now))
+        membership.receiveLeave(of: peer(2), context)
+        #expect(membership.isChangeDue(now: context.now))
+        let proposal = membership.proposal(after: try #require(context.view), without: [3], context)
+        #expect(proposal.members.map(\.process.tag) == [1, 4])
+        #expect(proposal.outside == [peer(2)])
+    }
+
+    @Test(
+        "a node's new process is admitted only if its old one is silent",
+        arguments: [true, false]
+    )
+    func challenge(isAlive: Bool) {
+        var context = Context.fixture(me: 1)
+        var membership = MembershipManager()
+        let successor = ProcessID(nodeID: peer(2).nodeID, incarnation: 9, tag: 9)
+        #expect(membership.admit(join(context), of: successor, &context) == false)
+        membership.tick(&context)
+        #expect(context.takeSent() == ["probe>2"])
+        context.pass(61)
+        if isAlive { context.hear(2) }
+        #expect(membership.admit(join(context), of: successor, &context) == !isAlive)
+    }
+
+    @Test(
+        "a leader that leaves asks a second successor if the first does nothing, and then gives up"
+    )
+    func handover() {
+        var context = Context.fixture(me: 1)
+        var departure = Departure(reason: .requested, now: context.now)
+        let results = [0, 20, 150, 900].map {
+            context.pass($0)
+            return departure.tick(successors: [peer(2), peer(3)], &context)
+        }
+        #expect(results == [false, false, false, true])
+        #expect(context.takeSent() == ["handover>2", "handover>2", "handover>3"])
+    }
+
+    @Test("two leaders reach opposite verdicts, and only the winner proposes a view")
+    func negotiation() throws {
+        var sides = [1, 2].map { (tag: UInt64) in
+            var context = Context.outsider(tag)
+            var election = Election(now: context.now)
+            election.observe(Epoch(counter: tag, proposer: 0))
+            if case .lead(let install, _)? = election.propose(
+                Proposal(.change, members: [context.newMember], context),
+                &context
+            ).last, let view = install.view {
+                context.log.install(view, now: context.now)
+            }
+            context.commitAll()
+            context.become(.leader)
+            context.isLeading = true
+            context.connect(3 - tag)
+            return context
+        }
+        var negotiators = sides.map { MergeNegotiator(now: $0.now) }
+        let status = MergeNegotiator.Status(isElecting: false, isSteady: true)
+        negotiators[0].start(with: peer(2), status, &sides[0])
+        var proposals: [Proposal] = []
+        for turn in 0..<6 {
+            let (from, to) = (turn % 2, 1 - turn % 2)
+            for (_, message) in sides[from].takeMessages() {
+                if case .mergeOffer(let offer) = message {
+                    negotiators[to].receive(offer, from: sides[from].me, status, &sides[to])
+                } else if case .branch(let branch) = message,
+                    let proposal = negotiators[to].receive(branch, from: sides[from].me, &sides[to])
+                {
+                    proposals.append(proposal)
+                }
+            }
+            for index in 0..<2 {
+                sides[index].pass(40)
+                negotiators[index].tick(status, &sides[index])
+            }
+        }
+        #expect(Set(negotiators.map(\.verdict)) == [.won, .lost])
+        #expect(Set(try #require(proposals.first).members.map(\.process.tag)) == [1, 2])
+    }
+
+    @Test("a discarded command is reported, unless the other branch has it too")
+    func discards() {
+        var context = Context.fixture(me: 2)
+        for sequence in 1...2 as ClosedRange<UInt64> {
+            context.log.sequence(.command(command(sequence, of: 2)))
+        }
+        context.commitAll()
+        let kept = context.log.entries(from: 2, through: 2, budget: 900)
+        let lost = context.log.discard(after: 1, for: DiscardTracker.Branch(entries: kept))
+        #expect(lost.map(\.command.sequence) == [2])
+        #expect(lost.allSatisfy { $0.isCommitted })
+    }
+}

@@ -1,0 +1,105 @@
+import MeshWire
+import Testing
+
+@testable import MeshConsensus
+
+@Suite("Watching peers") struct PeerComponentTests {
+    @Test("a silent leader is probed, and suspected only while another member is heard")
+    func suspicion() {
+        var context = Context.fixture(me: 2)
+        context.pass(70)
+        #expect(!Probing.watch(peer(1), vouching: .seconds(1), &context))
+        #expect(context.takeSent().isEmpty)
+        context.pass(10)
+        #expect(!Probing.watch(peer(1), vouching: .seconds(1), &context))
+        #expect(context.takeSent() == ["probe>1", "probeRequest>3"])
+        context.pass(200)
+        #expect(!Probing.watch(peer(1), vouching: .seconds(1), &context))
+        context.hear(3)
+        #expect(Probing.watch(peer(1), vouching: .seconds(1), &context))
+    }
+
+    @Test(
+        "an indirect probe's answer goes back under the requester's nonce, and its failure is reported"
+    )
+    func indirectProbe() throws {
+        var context = Context.fixture(me: 2)
+        var monitor = PeerMonitor(now: context.now)
+        let request = Probing.probe(of: 1, nonce: 77, context)
+        monitor.receiveRequest(request, from: peer(3), &context)
+        guard case .probe(let probe)? = context.takeMessages().first?.message else {
+            throw Unexpected()
+        }
+        #expect(monitor.receiveAnswer(probe, from: peer(1), isRelayed: false, &context) == false)
+        guard case (3, .probeAnswer(let answer))? = context.takeMessages().first else {
+            throw Unexpected()
+        }
+        #expect(answer.nonce == 77)
+
+        monitor.receiveRequest(request, from: peer(3), &context)
+        context.pass(60)
+        monitor.tick(&context)
+        #expect(context.takeSent() == ["probe>1", "probeFailure>3"])
+        #expect(monitor.nextExpiry == .distantFuture)
+    }
+
+    @Test("a full table makes room only at the cost of an unreachable non-member")
+    func fullTable() {
+        var context = Context.fixture(me: 1)
+        for tag in 4..<UInt64(1000) {
+            context.peers.add(
+                ProcessID(nodeID: .zero, incarnation: tag, tag: tag),
+                view: context.view,
+                now: context.now
+            )
+        }
+        #expect(context.peers.all.count == ConsensusLimits.links)
+        #expect([2, 3, 999].allSatisfy { context.peers[$0] != nil })
+    }
+
+    @Test("messages take a helper until the direct path is heard again")
+    func detour() {
+        var context = Context.fixture(me: 2)
+        var router = RelayRouter(now: context.now)
+        context.pass(100)
+        router.consider(peer(3), for: 1, isElecting: false, &context)
+        #expect(router.nextRetry == .distantFuture, "no direct probe has failed yet")
+        router.consider(peer(3), for: 1, isElecting: true, &context)
+        context.send(.readIndex(nonce: 1), to: peer(1))
+        context.hear(1)
+        context.send(.readIndex(nonce: 1), to: peer(1))
+        #expect(context.takeSent() == ["relay>3", "readIndex>1"])
+    }
+
+    @Test("a relayed message is taken once, and only with its origin's signature")
+    func replay() {
+        var context = Context.fixture(me: 2)
+        var router = RelayRouter(now: context.now)
+        var relay = Message.Relay(origin: 1, target: 2, counter: 5, isDeaf: false, inner: [])
+        var origins = [router.receive(relay, from: peer(3), &context)]
+        relay.signature = [1]
+        origins += (0..<2).map { _ in router.receive(relay, from: peer(3), &context) }
+        #expect(origins == [nil, peer(1), nil])
+    }
+
+    @Test("a signed head that contradicts the log costs the leader its trust")
+    func audit() {
+        var context = Context.fixture(me: 2)
+        var auditor = HeadAuditor(now: context.now)
+        var head = SignedHead(
+            epoch: context.log.epoch,
+            index: 1,
+            hash: context.log.chain.headHash,
+            signature: Array(repeating: 1, count: 64)
+        )
+        auditor.receive(head, &context)
+        #expect(!context.peers.isDistrusted(1))
+        head.hash = .zero
+        auditor.receive(head, &context)
+        #expect(context.peers.isDistrusted(1))
+        #expect(context.takeSent() == ["head>3", "head>3"])
+    }
+}
+
+/// Ends a test whose component has sent something else.
+struct Unexpected: Error {}
