@@ -146,7 +146,7 @@ let package = Package(
                 "MeshTimeline", "MeshWire", "MessageCoding",
             ]
         ),
-        layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus"]),
+        layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus", "MeshStore"]),
         layer("CLI/HuddleConsole", ["Huddle", "MeshWire"]),
         layer(
             "CLI/HuddleDesktop",

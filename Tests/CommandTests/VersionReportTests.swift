@@ -10,14 +10,14 @@ struct VersionReportTests {
     func reported() throws {
         let home = try Home()
         defer { home.remove() }
-        // An invite beacon of version 9 repeats while the join runs. The namespace keeps out the
+        // An invite beacon of version 99 repeats while the join runs. The namespace keeps out the
         // invitations of other tests, one of which could have the code's slot.
         let report = try home.shell(
             #"""
             unshare -rn bash -e <<'SCRIPT'
             ip link set lo up
             huddle up --detach --loopback --no-room --port 4000
-            while printf '\x21\x09%62s' >/dev/udp/127.0.0.1/4000; do sleep 0.2; done &
+            while printf '\x21\x63%62s' >/dev/udp/127.0.0.1/4000; do sleep 0.2; done &
             huddle join 07-4K9QXMC 2>&1 || echo "exit $?"
             kill $!
             SCRIPT
@@ -26,7 +26,7 @@ struct VersionReportTests {
         #expect(report.hasSuffix("exit 1\n"))
         let log = try home.shell("cat state/huddle/node.log")
         for text in [report, try home.run("status").output, log] {
-            let mentions = text.ranges(of: "protocol version 9; this node uses version 8")
+            let mentions = text.ranges(of: "protocol version 99; this node uses version 9")
             #expect(mentions.count == 1, "\(text)")
         }
     }

@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 8.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 9.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "2ef5906bc037d1276426817adc80e5fe")
-        #expect(fingerprint(run.second) == "50ba59a5d37a860d58fa453245628aee")
-        #expect(fingerprint(run.third) == "0625bb5e929fad420ca25795da9a45f5")
+        #expect(fingerprint(run.first) == "0963f071b5cf51cd16b750215595245c")
+        #expect(fingerprint(run.second) == "a211d21d934a5301bc28351b7b150f0a")
+        #expect(fingerprint(run.third) == "40f6088b386dee1b3f5fe8ef506ae6f7")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "0e32bce370eeb979150fe58ddf6a695e")
+        #expect(fingerprint(data) == "4d2d02011d637e593fefe7e587a42a22")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "48113a232fdc1540333cc06766e4478f")
+        #expect(fingerprint(hello) == "94c5bb45f672b9b1813fb1ba2ef92ddd")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "dc3d17b296d645302f28a36dd5d71e09")
+        #expect(fingerprint(retry) == "eb39637e82346dfe17a58d3100e581d4")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "fe364611c6b5e61afb44cc3f86ce6f27")
-        #expect(fingerprint(run.second) == "25fb05f382ec2270d8a35c303e93ada5")
-        #expect(fingerprint(run.third) == "4396017c5951df3ab553bacaa78d85e0")
+        #expect(fingerprint(run.first) == "663f387f8167b6b08d024df1e26030a9")
+        #expect(fingerprint(run.second) == "45830b49b38a2ba491c71ae60bf6c9e5")
+        #expect(fingerprint(run.third) == "29c6c0da1ef6b697e72fc8dfeb46274a")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "fc09482b9b4844588c3b3640fe7748e4")
+        #expect(fingerprint(data) == "b6b5c49d10e3dcedc2224b7f84f47b8a")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "5ade6c95074da7b4e2037878207a992b")
+        #expect(fingerprint(member) == "f9b0b27644a10df5eba1c681aaa5e556")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "d3e3ee561adefde597923dc62767dca1")
+        #expect(fingerprint(joining) == "1ab752c8bc18331e00f09fb8f19d4fde")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -339,7 +339,7 @@ struct WireFormatTests {
                 )
             )
         ),
-        ("prevote", .prevote(head: position)),
+        ("prevote", .prevote(listedIn: position.epoch)),
         (
             "prepare",
             .prepare(

@@ -22,7 +22,7 @@ enum Layers {
         "HuddleDesktop": [
             "CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire",
         ],
-        "HuddleSQLite": ["CSQLite", "Huddle", "MeshConsensus"],
+        "HuddleSQLite": ["CSQLite", "Huddle", "MeshConsensus", "MeshStore"],
         "MeshWire": [],
         "MeshCrypto": ["CSodium", "MeshWire"],
         "MeshTransport": ["MeshCrypto", "MeshWire"],

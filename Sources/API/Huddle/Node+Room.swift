@@ -189,10 +189,19 @@ extension Node {
     /// Where a damaged database was moved at the start.
     package var damagedDatabase: String? { storage.damagedPath }
 
+    /// The other damage to the room's files that was found since the start.
+    package var storageNotes: [String] { storage.notes }
+
+    /// Whether this node has no vote of its own, because its stored state may be outdated.
+    package var isStale: Bool { engine.isStale }
+
+    /// Saves the room's record again if that failed, and restores deleted files.
+    package func repairStorage() { storage.repair() }
+
     /// Waits until the room is stored, and tries again if that failed.
     package func finishSaving() async {
         await storage.flush()
-        storage.retry()
+        storage.repair()
         await storage.flush()
     }
 

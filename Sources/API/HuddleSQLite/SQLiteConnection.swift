@@ -64,6 +64,9 @@ final class SQLiteConnection {
             if code == SQLITE_IOERR || code == SQLITE_CANTOPEN, number != 0 {
                 message += " (\(unsafe String(cString: strerror(number))))"
             }
+            if [EACCES, EIO, EISDIR, ELOOP].contains(number) {
+                throw .unreadable(path: path, message: message)
+            }
             throw .system(path: path, message: message)
         }
     }

@@ -1,6 +1,7 @@
 import Foundation
 public import Huddle
 import MeshConsensus
+import MeshStore
 import Synchronization
 
 extension NodeConfiguration {
@@ -10,99 +11,86 @@ extension NodeConfiguration {
     public mutating func useSQLite() { makeDatabase = { SQLiteDatabase() } }
 }
 
-/// Keeps a room's `StoredState` in three tables of blobs; each write is one synced WAL transaction.
+/// Opens a room's ``StateFile`` on demand, and decides what its failures mean.
 final class SQLiteDatabase: StateDatabase {
-    /// The `user_version` of the files that this version writes.
-    private static let format: Int = 1
-    private static let tables: [String] = ["header", "snapshot", "entry"]
+    private let file: Mutex<StateFile?> = Mutex(nil)
 
-    private let connection: Mutex<SQLiteConnection?> = Mutex(nil)
-
-    func load(from path: String) throws(DatabaseError) -> StoredState {
-        var state: StoredState = StoredState()
-        guard FileManager.default.fileExists(atPath: path) else { return state }
-        try use(path) { database throws(DatabaseError) in
-            state.header = try database.run("SELECT bytes FROM header").first ?? []
-            state.snapshots = try database.run("SELECT bytes FROM snapshot ORDER BY id")
-            state.entries = try database.run("SELECT bytes FROM entry ORDER BY id")
+    func load(
+        from path: String
+    ) throws(DatabaseError) -> (state: StoredState, doubt: DatabaseDoubt?) {
+        close()
+        let mark: WriteMark.Reading = WriteMark(ofDatabase: path).read()
+        guard let size = try? FileManager.default.attributesOfItem(atPath: path)[.size] as? Int
+        else {
+            guard mark == .missing else { throw .missing(path: path) }
+            return (StoredState(), nil)
         }
-        return state
+        // SQLite would delete the journal of an empty file.
+        guard size > 0 else { throw .damaged(path: path) }
+        let (state, count): (StoredState, UInt64?) = try StateFile.read(path)
+        guard !state.header.isEmpty else { throw .damaged(path: path) }
+        switch (mark, count) {
+        // Earlier versions count no writes.
+        case (.missing, nil): return (state, nil)
+        case (.count(let marked), let count?): return (state, count < marked ? .lostWrites : nil)
+        case (.count, nil), (.copied, _): return (state, .copied)
+        case (.missing, _?), (.damaged, _): return (state, .unmarked)
+        }
     }
 
     func write(_ write: StorageWrite, to path: String) throws(DatabaseError) {
-        try use(path) { database throws(DatabaseError) in
-            func replace(
-                _ table: String,
-                from first: Int,
-                with rows: [[UInt8]]
-            ) throws(DatabaseError) {
-                try database.run("DELETE FROM \(table) WHERE id >= ?1", first)
-                for (offset, row) in rows.enumerated() {
-                    try database.run("INSERT INTO \(table) VALUES (?1, ?2)", first + offset, row)
+        try file.withLock { file throws(DatabaseError) in
+            // After an error the database stays closed, which rolls its transaction back.
+            var current: StateFile? = file.take()
+            if current?.path != path {
+                // Only a write of the whole state can start a file.
+                guard write.snapshots != nil || inode(of: path) != nil else {
+                    throw .missing(path: path)
                 }
+                current = try StateFile(path)
             }
-            try database.run("BEGIN IMMEDIATE")
-            try replace("header", from: 0, with: [write.header])
-            if let snapshots = write.snapshots { try replace("snapshot", from: 0, with: snapshots) }
-            try replace("entry", from: write.keptEntries, with: write.entries)
-            try database.run("COMMIT")
+            try current?.write(write)
+            file = current
         }
     }
 
-    func setAside(_ path: String) {
+    func restoreIfDeleted() throws(DatabaseError) -> Bool {
+        try file.withLock { file throws(DatabaseError) in
+            guard let path = file?.path, file?.isInPlace == false,
+                let state = try file.take()?.contents().state
+            else { return false }
+            Self.moveAside(path)
+            let fresh: StateFile = try StateFile(path)
+            try fresh.write(StorageWrite(replacingAllWith: state))
+            file = fresh
+            return true
+        }
+    }
+
+    func setAside(_ path: String) -> String {
         close()
-        // If the file stays, the next write reports it.
-        for suffix in [".damaged", "-wal", "-shm"] {
-            try? FileManager.default.removeItem(atPath: path + suffix)
-        }
-        try? FileManager.default.moveItem(atPath: path, toPath: path + ".damaged")
+        return Self.moveAside(path)
     }
 
-    func close() { connection.withLock { $0 = nil } }
+    func close() { file.withLock { $0 = nil } }
 
-    /// After an error the database is closed, which rolls its transaction back.
-    private func use(
-        _ path: String,
-        _ body: (SQLiteConnection) throws(DatabaseError) -> Void
-    ) throws(DatabaseError) {
-        try connection.withLock { connection throws(DatabaseError) in
-            do throws(DatabaseError) {
-                if connection?.path != path { connection = try Self.open(path) }
-                if let connection { try body(connection) }
-            } catch {
-                connection = nil
-                throw error
-            }
+    /// Renames a database and its journal without replacing an earlier one, and returns the new path.
+    @discardableResult
+    private static func moveAside(_ path: String) -> String {
+        let manager: FileManager = .default
+        let names: [String] = (1...9).map { path + ".damaged" + ($0 == 1 ? "" : "\($0)") }
+        let target: String =
+            names.first { name in
+                ["", "-wal"].allSatisfy { !manager.fileExists(atPath: name + $0) }
+            } ?? names[8]
+        // If a file stays, the next write reports it.
+        for suffix in ["", "-wal"] {
+            try? manager.removeItem(atPath: target + suffix)
+            try? manager.moveItem(atPath: path + suffix, toPath: target + suffix)
         }
-    }
-
-    private static func open(_ path: String) throws(DatabaseError) -> sending SQLiteConnection {
-        // SQLite gives the WAL and its index the mode of this file.
-        if !FileManager.default.fileExists(atPath: path) {
-            _ = FileManager.default.createFile(
-                atPath: path,
-                contents: nil,
-                attributes: [.posixPermissions: 0o600]
-            )
+        for other in [path + "-shm", WriteMark(ofDatabase: path).path] {
+            try? manager.removeItem(atPath: other)
         }
-        let database: SQLiteConnection = try SQLiteConnection(path: path)
-        let text: [UInt8] = try database.run("PRAGMA user_version").first ?? []
-        let version: Int = Int(String(decoding: text, as: UTF8.self)) ?? 0
-        guard version <= format else { throw .newerFormat(path: path, version: version) }
-        // A write changes a few hundred bytes in each of two pages.
-        for pragma in [
-            "page_size = 1024", "journal_mode = WAL", "synchronous = FULL",
-            "journal_size_limit = 4194304",
-        ] {
-            try database.run("PRAGMA \(pragma)")
-        }
-        guard version < format else { return database }
-        try database.run("BEGIN IMMEDIATE")
-        for table in tables {
-            try database.run("CREATE TABLE \(table) (id INTEGER PRIMARY KEY, bytes BLOB NOT NULL)")
-        }
-        try database.run("PRAGMA user_version = \(format)")
-        try database.run("COMMIT")
-        return database
+        return target
     }
 }

@@ -36,6 +36,8 @@ extension ControlServer {
             faults: node.withFaults(\.entries.isEmpty) ? nil : listFaults(),
             storeFailure: node.storeFailure,
             damagedDatabase: node.damagedDatabase,
+            storageNotes: node.storageNotes.isEmpty ? nil : node.storageNotes,
+            isStale: node.isStale ? true : nil,
             keyChanges: keyChanges.isEmpty ? nil : keyChanges,
             messages: node.messageStatistics,
             isCloned: status.replacedAt.flatMap {

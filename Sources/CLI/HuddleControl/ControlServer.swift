@@ -93,15 +93,22 @@ package actor ControlServer {
         }
     }
 
-    /// Restores a control socket that was deleted, and a room record that could not be written.
+    /// Restores a deleted control socket and the room's files, and logs what is wrong with those.
     private func repair() async {
+        var logged: [String] = []
         while (try? await Task.sleep(for: .seconds(1))) != nil {
             if !listener.isReachable, let new = try? UnixListener(path: listener.path) {
                 if let registration { loop.remove(registration) }
                 listener = new
                 try? listen()
             }
-            if await node.storeFailure != nil { await node.finishSaving() }
+            await node.repairStorage()
+            let current: [String] =
+                await node.storageNotes
+                + [node.storeFailure.map { _ in "the room cannot be stored; see 'huddle status'" }]
+                .compactMap(\.self)
+            for line in current where !logged.contains(line) { log(line) }
+            logged = current
         }
     }
 

@@ -75,6 +75,10 @@ package struct Status: Codable, Sendable {
     package var storeFailure: String?
     /// Where a damaged database was moved when the node started.
     package var damagedDatabase: String?
+    /// Other damage to the room's files that the node has found.
+    package var storageNotes: [String]?
+    /// Present while the node's stored state may be outdated, so that it has no vote of its own.
+    package var isStale: Bool?
     package var keyChanges: [KeyChange]?
     package var messages: MessageStatistics?
     /// Present if a peer has accepted another process with this node's identity in the last minute, or
@@ -88,9 +92,15 @@ package struct Status: Codable, Sendable {
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {
         (storeFailure.map { [Self.warning(storeFailure: $0)] } ?? [])
+            + (isStale == true ? [Self.staleWarning] : [])
             + (isCloned == true
                 ? [("another machine uses this node's identity", NodeLog.cloneAdvice)] : [])
     }
+
+    private static let staleWarning: (message: String, fix: String) = (
+        "this node's stored state may be outdated, as after restoring a backup, so its vote counts only if all members are present",
+        "start the other members, or run 'huddle adopt' if they are gone for good"
+    )
 
     package static func warning(damagedDatabase path: String) -> String {
         "the room's database was damaged and is now '\(path)'; its state comes from the other members"
@@ -99,7 +109,7 @@ package struct Status: Codable, Sendable {
     package static func warning(storeFailure: String) -> (message: String, fix: String) {
         (
             "the room cannot be stored, so writes may be refused and a restart may lose it: \(storeFailure)",
-            "free some disk space or correct the permissions; the node keeps trying"
+            "check that the disk works, has free space and is writable; the node keeps trying"
         )
     }
 }

@@ -75,6 +75,9 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     /// Whether the process has recovered a state and is in no view yet.
     package var isRecovering: Bool { core.joiner.recovery != nil }
 
+    /// Whether the recovered state may lack something, so that the process has no vote of its own yet.
+    package var isStale: Bool { core.context.log.isStale }
+
     /// Takes the outcome of a write from ``ConsensusOutput/writes``.
     package mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) {
         core.enter(now)

@@ -179,6 +179,9 @@ struct Coordinator: Sendable {
 
     mutating func tick() {
         (lastTick, hasInput) = (context.now, false)
+        if context.log.detectHang(now: context.now) {
+            pipeline.failRequests(with: .noStore, &context)
+        }
         guard context.role != .left, !context.log.isHalted else { return }
         drive { $0.commitDeferred(&$1) }
         guard context.role != .left else { return }
@@ -426,13 +429,15 @@ struct Coordinator: Sendable {
     ) {
         let (epoch, now): (Epoch, Instant) = (header.epoch, context.now)
         context.peers.update(process.tag) {
+            $0.isStale = header.flags & MessageHeader.stale != 0
             if $0.recordPacket(isDirect: !isRelayed, now: now) {
                 context.statistics.falseSuspicions += 1
             }
         }
         election.observe(epoch)
         switch message {
-        case .prevote:
+        case .prevote(let listedIn):
+            context.log.recall(listedIn)
             election.receivePrevote(
                 for: epoch,
                 from: process,
@@ -440,6 +445,7 @@ struct Coordinator: Sendable {
                 &context
             )
         case .would(let vote):
+            context.log.recall(vote.listedIn)
             let prefersQuorum: Bool = joiner.prefersQuorum(context)
             perform(
                 election.receive(

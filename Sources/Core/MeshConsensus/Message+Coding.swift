@@ -123,13 +123,12 @@ extension Message {
             writer.write(flag: relay.isDeaf)
             writer.writeBlob(relay.inner)
             writer.write(relay.signature)
-        case .prevote(let head):
-            writer.write(head)
+        case .prevote(let listedIn):
+            writer.write(listedIn)
         case .would(let would):
             writer.write(flag: would.yes)
             writer.write(would.lastView)
-            writer.write(would.commit)
-            writer.write(would.heardFrom)
+            writer.write(would.listedIn)
             writer.write(would.promised)
         case .prepare(let prepare):
             writer.writeCount(prepare.tags.count)
@@ -310,14 +309,13 @@ extension Message {
                     signature: try reader.readBytes(Signing.signatureBytes)
                 )
             )
-        case 0x10: return .prevote(head: try reader.readPosition())
+        case 0x10: return .prevote(listedIn: try reader.readEpoch())
         case 0x11:
             return .would(
                 Would(
                     yes: try reader.readFlag(),
                     lastView: try reader.readEpoch(),
-                    commit: try reader.read(),
-                    heardFrom: try reader.read(),
+                    listedIn: try reader.readEpoch(),
                     promised: try reader.readEpoch()
                 )
             )

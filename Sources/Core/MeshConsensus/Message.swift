@@ -23,8 +23,10 @@ struct MessageHeader: Hashable, Sendable {
     static let elided: UInt16 = 2
     /// The sender's view is forced, so its log may lack entries that a majority has committed.
     static let forced: UInt16 = 4
+    /// The sender's disk may have lost something that it had promised or acknowledged.
+    static let stale: UInt16 = 8
     /// All flags that this version defines.
-    static let known: UInt16 = 0xff00 | forwarded | elided | forced
+    static let known: UInt16 = 0xff00 | forwarded | elided | forced | stale
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
 
@@ -47,7 +49,8 @@ enum Message: Sendable {
     case probeFailure(Probe)
     case head(SignedHead)
     case relay(Relay)
-    case prevote(head: Position)
+    /// `listedIn` is as in ``Message/Would``.
+    case prevote(listedIn: Epoch)
     case would(Would)
     case prepare(Prepare)
     case promise(Promise)
@@ -140,8 +143,8 @@ extension Message {
     struct Would: Hashable, Sendable {
         var yes: Bool
         var lastView: Epoch
-        var commit: UInt64
-        var heardFrom: UInt64
+        /// The sender's view if that lists a predecessor of the receiver, or else zero.
+        var listedIn: Epoch
         var promised: Epoch
     }
 

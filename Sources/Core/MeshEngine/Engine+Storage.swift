@@ -8,6 +8,9 @@ extension Engine {
     /// Whether the room's state is still the stored one, whose processes may all have ended.
     package var isRecovering: Bool { inspectConsensus { $0.isRecovering } ?? false }
 
+    /// Whether the stored state may lack something that this node has acknowledged.
+    package var isStale: Bool { inspectConsensus { $0.isStale } ?? false }
+
     /// The record to store, with the current roster.
     func completed(_ record: RoomRecord) -> RoomRecord {
         var record: RoomRecord = record

@@ -952,6 +952,7 @@ static void decode_status(const struct stat *raw, linux_status *status) {
         .device = raw->st_dev,
         .inode = raw->st_ino,
         .modified_nanoseconds = (int64_t)raw->st_mtim.tv_sec * 1000000000 + raw->st_mtim.tv_nsec,
+        .changed_nanoseconds = (int64_t)raw->st_ctim.tv_sec * 1000000000 + raw->st_ctim.tv_nsec,
     };
 }
 

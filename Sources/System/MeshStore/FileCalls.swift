@@ -117,6 +117,15 @@ struct FileDescriptor: ~Copyable, Sendable {
     }
 }
 
+/// Returns the status of a file without following a link, or `nil` if there is none.
+func fileStatus(at path: String) -> linux_status? {
+    var status: linux_status = linux_status()
+    return unsafe linux_status_at(FileCalls.workingDirectory, path, &status) < 0 ? nil : status
+}
+
+/// Returns the inode of a file, or `nil` if there is none.
+package func inode(of path: String) -> UInt64? { fileStatus(at: path)?.inode }
+
 /// The id of this process.
 func processID() -> Int32 { getpid() }
 

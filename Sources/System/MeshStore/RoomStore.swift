@@ -16,6 +16,10 @@ package struct RoomStore: Sendable {
         package var records: [RoomRecord] = []
         /// The files that are not, with the reason.
         package var failures: [RoomStoreError] = []
+        /// The failure of the room whose files changed last, which is probably the current one.
+        package var latestFailure: RoomStoreError?
+        /// The paths of the databases that have no record.
+        package var orphans: [String] = []
 
         package init() {}
     }
@@ -46,13 +50,24 @@ package struct RoomStore: Sendable {
         do {
             let directory = try Directory(path)
             try requirePrivate(directory)
-            for name in try directory.names() where name.hasSuffix(Self.suffix) {
+            let names: [String] = try directory.names()
+            var latest: Int64 = .min
+            for name in names where name.hasSuffix(Self.suffix) {
+                var failure: RoomStoreError?
                 do {
                     contents.records.append(try read(name, in: directory))
                 } catch {
+                    failure = RoomStoreError(error)
                     contents.failures.append(RoomStoreError(error))
                 }
+                let changed: Int64 = lastChange(ofRoom: name.dropLast(Self.suffix.count))
+                if changed > latest || changed == latest && failure != nil {
+                    (latest, contents.latestFailure) = (changed, failure)
+                }
             }
+            contents.orphans = names.filter {
+                $0.hasSuffix(".db") && !names.contains($0.dropLast(3) + Self.suffix)
+            }.map { directory.full($0) }
         } catch let error as FileError where error.code == FileError.Code.noEntry {
             return contents
         } catch {
@@ -71,10 +86,16 @@ package struct RoomStore: Sendable {
     @discardableResult
     package func delete(_ room: RoomID) throws(RoomStoreError) -> Bool {
         do {
-            for suffix in [".db-wal", ".db-shm", ".db", ".db.damaged"] {
-                _ = try Directory(path).remove(fileName(room, suffix: suffix))
+            let directory: Directory = try Directory(path)
+            for suffix in [".mark", ".db-wal", ".db-shm", ".db"] {
+                try directory.remove(fileName(room, suffix: suffix))
             }
-            return try Directory(path).remove(fileName(room))
+            let wasThere: Bool = try directory.remove(fileName(room))
+            let damaged: String = fileName(room, suffix: ".db.damaged")
+            for name in try directory.names() where name.hasPrefix(damaged) {
+                try directory.remove(name)
+            }
+            return wasThere
         } catch let error where error.code == FileError.Code.noEntry {
             return false
         } catch {
@@ -85,6 +106,17 @@ package struct RoomStore: Sendable {
     /// Where a durable node keeps the room's state.
     package func databasePath(_ room: RoomID) -> String {
         "\(path)/\(fileName(room, suffix: ".db"))"
+    }
+
+    package func hasRecord(_ room: RoomID) -> Bool {
+        fileStatus(at: "\(path)/\(fileName(room))") != nil
+    }
+
+    /// Returns when a room's record or state was last written.
+    private func lastChange(ofRoom stem: Substring) -> Int64 {
+        [Self.suffix, ".db", ".db-wal"].compactMap {
+            fileStatus(at: "\(path)/\(stem)\($0)")?.modified_nanoseconds
+        }.max() ?? .min
     }
 
     private func fileName(_ room: RoomID, suffix: String = suffix) -> String {

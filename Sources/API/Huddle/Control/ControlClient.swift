@@ -104,7 +104,23 @@ package final class ControlClient {
                 throw error
             }
         }
-        throw timeoutFailure(request, after: timeout)
+        // Callers that poll do not show the error.
+        guard timeout >= .seconds(2), request.op != "status", isResponsive else {
+            throw timeoutFailure(request, after: timeout)
+        }
+        throw ControlFailure(
+            "timeOut",
+            "the node is running, but has not completed '\(request.op)' within \(timeout.components.seconds) s; it may still take effect",
+            hint: "another member or its disk may be slow; run 'huddle status' on each member",
+            exit: 4
+        )
+    }
+
+    /// Whether the node answers on a second connection.
+    private var isResponsive: Bool {
+        guard let other = try? ControlClient(path: path), let request = try? other.send("status")
+        else { return false }
+        return (try? other.answer(to: request, within: .seconds(1))) != nil
     }
 
     /// The error for a request without a response.

@@ -78,21 +78,31 @@ extension MemoryDisk: RoomFiles {
 
     func databasePath(_ room: RoomID) -> String { "\(room.bytes)" }
 
+    func hasRecord(_ room: RoomID) -> Bool {
+        state.withLock { $0.records.contains { $0.room == room } }
+    }
+
     func hasDatabase(_ room: RoomID) -> Bool {
         state.withLock { $0.databases[databasePath(room)] != nil }
     }
 }
 
 extension MemoryDisk: StateDatabase {
-    package func load(from path: String) -> StoredState {
-        state.withLock { $0.databases[path] ?? StoredState() }
+    package func load(from path: String) -> (state: StoredState, doubt: DatabaseDoubt?) {
+        (state.withLock { $0.databases[path] ?? StoredState() }, nil)
     }
 
     package func write(_ write: StorageWrite, to path: String) {
         state.withLock { $0.databases[path, default: StoredState()].apply(write) }
     }
 
-    package func setAside(_ path: String) { state.withLock { $0.databases[path] = nil } }
+    /// Nothing deletes a simulated file.
+    package func restoreIfDeleted() -> Bool { false }
+
+    package func setAside(_ path: String) -> String {
+        state.withLock { $0.databases[path + ".damaged"] = $0.databases.removeValue(forKey: path) }
+        return path + ".damaged"
+    }
 
     /// There is no file to close.
     package func close() {}

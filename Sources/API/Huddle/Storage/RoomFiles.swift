@@ -12,6 +12,7 @@ protocol RoomFiles: Sendable {
     @discardableResult
     func delete(_ room: RoomID) throws(RoomStoreError) -> Bool
     func databasePath(_ room: RoomID) -> String
+    func hasRecord(_ room: RoomID) -> Bool
     func hasDatabase(_ room: RoomID) -> Bool
 }
 

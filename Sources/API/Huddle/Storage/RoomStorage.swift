@@ -10,9 +10,11 @@ import Synchronization
 ///
 /// Confined to the node's thread. The disk is used on another, in the order of the calls.
 final class RoomStorage {
-    private final class Outcome: Sendable {
-        let record: Mutex<String?> = Mutex(nil)
-        let state: Mutex<String?> = Mutex(nil)
+    /// A continuation that the first of two callers resumes.
+    private final class Waiter: Sendable {
+        let continuation: Mutex<CheckedContinuation<Void, Never>?> = Mutex(nil)
+
+        func resume() { continuation.withLock { $0.take() }?.resume() }
     }
 
     private static let evicted: UInt8 = 0xff
@@ -22,7 +24,9 @@ final class RoomStorage {
     /// What was saved last.
     private var saved: MeshStore.RoomRecord?
     /// Why the record or the state could not be written last time.
-    var failure: String? { outcome.record.withLock { $0 } ?? outcome.state.withLock { $0 } }
+    var failure: String? { health.failure }
+    /// The damage that was found, apart from ``damagedPath``.
+    var notes: [String] { health.notes }
     /// The path of a damaged database that was set aside.
     private(set) var damagedPath: String?
 
@@ -31,7 +35,11 @@ final class RoomStorage {
     private let database: (any StateDatabase)?
     /// Runs an operation after the earlier ones; the flag says whether it changes the disk.
     private let schedule: (Bool, @escaping @Sendable () -> Void) -> Void
-    private let outcome: Outcome = Outcome()
+    private let health: DiskHealth = DiskHealth()
+    /// Whether the disk is real, and so can hang.
+    private let isReal: Bool
+    /// The room whose database was loaded or written.
+    private var openRoom: RoomID?
     private var lastPath: (room: RoomID, path: String)?
 
     init(_ store: RoomStore?, database: (any StateDatabase)?) {
@@ -39,22 +47,35 @@ final class RoomStorage {
         self.database = store == nil ? nil : database
         // A thread of its own keeps the syncs off the node's thread and those that tasks share.
         let thread: EventLoop? = store == nil ? nil : try? EventLoop(name: "huddle-disk")
-        schedule = { _, operation in
-            if let thread { thread.execute(operation) } else { operation() }
+        isReal = thread != nil
+        schedule = { [health] _, operation in
+            if let thread { thread.execute { health.watch(operation) } } else { operation() }
         }
     }
 
     init(_ disk: MemoryDisk, on loop: EventLoop) {
-        store = disk
+        (store, isReal) = (disk, false)
         database = disk.isDurable ? disk : nil
         schedule = { disk.enqueue(isWrite: $0, on: loop, $1) }
     }
 
     private func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
 
-    /// Waits for the operations so far.
+    /// Waits for the operations so far, unless the disk hangs.
     func flush() async {
-        await withCheckedContinuation { continuation in schedule(false) { continuation.resume() } }
+        guard health.hang == nil else { return }
+        let waiter: Waiter = Waiter()
+        var watchdog: Task<Void, any Error>?
+        await withCheckedContinuation { continuation in
+            waiter.continuation.withLock { $0 = continuation }
+            schedule(false) { waiter.resume() }
+            guard isReal else { return }
+            watchdog = Task.detached { [health] in
+                repeat { try await Task.sleep(for: .milliseconds(250)) } while health.hang == nil
+                waiter.resume()
+            }
+        }
+        watchdog?.cancel()
     }
 
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
@@ -79,43 +100,77 @@ final class RoomStorage {
     private func save(_ stored: MeshStore.RoomRecord) {
         guard let store else { return }
         saved = stored
-        enqueue { [outcome] in
-            do {
-                // The room saved last is resumed, even within one second or after the clock was set back.
-                var latest: MeshStore.RoomRecord = stored
-                if let other = try? store.load().records.first(where: { $0.room != stored.room }) {
-                    latest.savedSeconds = max(stored.savedSeconds, other.savedSeconds &+ 1)
-                }
-                try store.save(latest)
-                outcome.record.withLock { $0 = nil }
+        enqueue { [health] in Self.save(stored, in: store, health: health) }
+    }
+
+    private static func save(
+        _ record: MeshStore.RoomRecord,
+        in store: any RoomFiles,
+        health: DiskHealth
+    ) {
+        do {
+            // The room saved last is resumed, even within one second or after the clock was set back.
+            var latest: MeshStore.RoomRecord = record
+            if let other = try? store.load().records.first(where: { $0.room != record.room }) {
+                latest.savedSeconds = max(record.savedSeconds, other.savedSeconds &+ 1)
+            }
+            try store.save(latest)
+            health[.record] = nil
+        } catch {
+            health[.record] = "\(error)"
+        }
+    }
+
+    /// Saves the record again if that failed, and restores the files that were deleted.
+    func repair() {
+        guard health.hang == nil, saved != nil else { return }
+        schedule(health[.record] != nil, makeRepair())
+    }
+
+    private func makeRepair() -> @Sendable () -> Void {
+        { [store, database, saved, health] in
+            guard let store, let saved else { return }
+            var wasDeleted: Bool = health[.record] == nil && !store.hasRecord(saved.room)
+            if wasDeleted || health[.record] != nil { Self.save(saved, in: store, health: health) }
+            do throws(DatabaseError) {
+                if try database?.restoreIfDeleted() == true { wasDeleted = true }
             } catch {
-                outcome.record.withLock { $0 = "\(error)" }
+                health[.state] = error.description
+            }
+            if wasDeleted {
+                health.note(
+                    "files in '\(store.path)' were deleted while in use, and were written again"
+                )
             }
         }
     }
 
-    /// Saves the record again if that failed.
-    func retry() {
-        if let saved, outcome.record.withLock({ $0 != nil }) { save(saved) }
-    }
-
     /// Calls `completion` with whether the write and the record that it depends on are on disk.
     func write(_ write: StorageWrite, completion: @escaping @Sendable (Bool) -> Void) {
-        guard let database, let room = record?.secret.room, let path = databasePath(of: room)
+        guard let store, let database, let room = record?.secret.room,
+            let path = databasePath(of: room)
         else { return completion(false) }
-        retry()
-        enqueue { [outcome] in
-            guard outcome.record.withLock({ $0 == nil }) else { return completion(false) }
-            var failure: String?
+        // A database that was not loaded has lost its record, and may hold the only copy of a write.
+        if exchange(&openRoom, with: room) != room, store.hasDatabase(room) {
+            enqueue { database.setAside(path) }
+        }
+        enqueue { [health, repair = makeRepair()] in
+            let hadFailed: Bool = health[.state] != nil
+            repair()
+            // After a failure, only a write of the whole state may follow.
+            guard health[.record] == nil,
+                health[.state] == nil || hadFailed && write.snapshots != nil
+            else { return completion(false) }
             do throws(DatabaseError) {
                 try database.write(write, to: path)
+                health[.state] = nil
             } catch {
-                // The retry writes the whole state.
-                if case .damaged = error { database.setAside(path) }
-                failure = error.description
+                if case .damaged = error {
+                    health.note("\(error), and is now '\(database.setAside(path))'")
+                }
+                health[.state] = error.description
             }
-            outcome.state.withLock { $0 = failure }
-            completion(failure == nil)
+            completion(health[.state] == nil)
         }
     }
 
@@ -144,15 +199,15 @@ final class RoomStorage {
     /// Deletes a room's files; ``failure`` says why if some remain.
     func delete(_ room: RoomID) {
         guard let store else { return }
-        saved = nil
+        (saved, openRoom) = (nil, nil)
         closeDatabase()
-        enqueue { [outcome] in
-            outcome.state.withLock { $0 = nil }
+        enqueue { [health] in
+            health[.state] = nil
             do {
                 try store.delete(room)
-                outcome.record.withLock { $0 = nil }
+                health[.record] = nil
             } catch {
-                outcome.record.withLock { $0 = "\(error)" }
+                health[.record] = "\(error)"
             }
         }
     }
@@ -166,11 +221,25 @@ final class RoomStorage {
     /// Reads a room's state; a damaged one is set aside for the other members to replace.
     func loadState(of room: RoomID) throws(HuddleError) -> RecoveredState? {
         guard let database, let path = store?.databasePath(room) else { return nil }
+        openRoom = room
         do {
-            return try RecoveredState(room: database.load(from: path))
-        } catch DatabaseError.damaged, is WireError {
+            var (state, doubt): (StoredState, DatabaseDoubt?) = try database.load(from: path)
+            state.mayBeStale = doubt != nil
+            let recovered: RecoveredState? = try RecoveredState(room: state)
+            if let doubt {
+                health.note(
+                    "the room's database \(doubt.rawValue); anything that it lacks comes from the other members"
+                )
+            }
+            return recovered
+        } catch DatabaseError.missing {
             database.setAside(path)
-            damagedPath = path + ".damaged"
+            health.note(
+                "the room's database '\(path)' was missing; its state comes from the other members"
+            )
+            return nil
+        } catch DatabaseError.damaged, DatabaseError.unreadable, is WireError {
+            damagedPath = database.setAside(path)
             return nil
         } catch {
             throw HuddleError(.roomFile, "\(error)")
@@ -182,7 +251,14 @@ final class RoomStorage {
         guard let store else { return nil }
         do {
             let contents = try store.load()
-            if let failure = contents.failures.first, contents.records.isEmpty { throw failure }
+            // Resuming an older room in place of the current one would hide the damage.
+            if room == nil, let failure = contents.latestFailure { throw failure }
+            for failure in contents.failures { health.note("\(failure)") }
+            for path in contents.orphans {
+                health.note(
+                    "the '.room' file of '\(path)' is missing; join that room again, or delete its files"
+                )
+            }
             let found: MeshStore.RoomRecord? = try contents.records.first {
                 try room == nil ? !Self.decode($0.state).isEvicted : $0.room == room
             }

@@ -17,6 +17,7 @@ struct Greeting: Codable, Sendable {
     var hasJoined: Bool?
     var storeFailure: String?
     var damagedDatabase: String?
+    var storageNotes: [String]?
     /// Present if the node learned at its start that it was removed from its stored room.
     var wasRemoved: Bool?
     /// The stored room that a new one has displaced.
@@ -82,7 +83,9 @@ struct Greeting: Codable, Sendable {
         if let (message, fix) = storeFailure.map(Status.warning) {
             lines.append("  \(Style.yellow("warning")) \(message.printable); \(fix)")
         }
-        if let note = damagedDatabase.map(Status.warning(damagedDatabase:)) {
+        for note in (damagedDatabase.map { [Status.warning(damagedDatabase: $0)] } ?? [])
+            + (storageNotes ?? [])
+        {
             lines.append("  \(Style.yellow("warning")) \(note.printable)")
         }
         if isForeground {

@@ -133,6 +133,8 @@ enum UpCommand {
             await node.finishSaving()
             greeting.storeFailure = await node.storeFailure
             greeting.damagedDatabase = await node.damagedDatabase
+            let notes: [String] = await node.storageNotes
+            greeting.storageNotes = notes.isEmpty ? nil : notes
             let isUnused = await node.wasAlwaysAlone
             if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
                 await server.noteUnused(room: room)

@@ -112,7 +112,11 @@ struct Candidate: Sendable {
         // The suspected leader is asked too, and may object.
         for process in awaited + [context.view?.leader].compactMap(\.self)
         where process != context.me {
-            context.send(.prevote(head: context.log.chain.headPosition), to: process, epoch: wanted)
+            context.send(
+                .prevote(listedIn: context.log.epoch(listingPredecessorOf: process)),
+                to: process,
+                epoch: wanted
+            )
         }
         return .wait
     }

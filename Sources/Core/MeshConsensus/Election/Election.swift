@@ -218,8 +218,7 @@ struct Election: Sendable {
         let vote: Message.Would = Message.Would(
             yes: isGranted,
             lastView: context.log.epoch,
-            commit: context.log.commit,
-            heardFrom: context.heardMembers,
+            listedIn: context.log.epoch(listingPredecessorOf: process),
             promised: context.log.promised
         )
         context.send(.would(vote), to: process, epoch: epoch)

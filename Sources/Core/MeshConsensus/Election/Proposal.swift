@@ -19,6 +19,8 @@ struct Proposal: Sendable {
     /// Processes that vote without joining: those that leave, and the other voters of required views.
     private(set) var outside: [ProcessID]
     private(set) var promises: TagMap<Message.Promise> = TagMap()
+    /// The promisers that may have forgotten something.
+    private var stale: [UInt64] = []
     private let leavers: [ProcessID]
     /// Processes that are out for good with this view.
     private let departed: [ProcessID]
@@ -69,12 +71,15 @@ struct Proposal: Sendable {
 
     /// Forgets the promises of an earlier epoch.
     mutating func restart(_ context: Context) {
-        promises = TagMap()
+        (promises, stale) = (TagMap(), context.log.isStale ? [context.me.tag] : [])
         promises[context.me.tag] = Message.Promise(context)
     }
 
     mutating func record(_ promise: Message.Promise, of process: ProcessID, _ context: Context) {
         promises[process.tag] = promise
+        if context.peers[process.tag]?.isStale == true, !stale.contains(process.tag) {
+            stale.append(process.tag)
+        }
         if endsWithQuorum(context) { invite(promise.required, context) }
     }
 
@@ -89,9 +94,8 @@ struct Proposal: Sendable {
             reason == .merge || promises[$0]?.isForced == false
         }
         if isQuorum(tags, context) { return tags }
-        let votes: [UInt64] = Quorum.votes(of: tags, or: outside, context)
         let satisfied: [UInt64] = tags.filter {
-            promises[$0]?.required.united(promisedBy: tags).areOutweighed(by: votes) ?? false
+            isMet(promises[$0]?.required.united(promisedBy: tags) ?? [], by: tags, context)
         }
         return satisfied.contains(context.me.tag) && isQuorum(satisfied, context) ? satisfied : nil
     }
@@ -150,7 +154,7 @@ struct Proposal: Sendable {
         if excess > 0 { required.removeSubrange(1...excess) }
         let isPrimary: Bool =
             (members.contains(where: \.process.isDurable) || !required.contains(where: \.isDurable))
-            && required.areOutweighed(by: Quorum.votes(of: promises.tags, or: outside, context))
+            && isMet(required, by: promises.tags, context)
         guard isPrimary || !needsMajority(context) else { return nil }
         if let fetched { context.log.replace(after: fetched.base.index, with: fetched.entries) }
         let old: View? = context.view
@@ -212,7 +216,15 @@ struct Proposal: Sendable {
     private func isQuorum(_ tags: [UInt64], _ context: Context) -> Bool {
         let required: [PrimaryConfiguration] = required(by: tags, context)
         return required.count < ConsensusLimits.requiredConfigurations
-            && required.areOutweighed(by: Quorum.votes(of: tags, or: outside, context))
+            && isMet(required, by: tags, context)
+    }
+
+    private func isMet(
+        _ required: [PrimaryConfiguration],
+        by tags: [UInt64],
+        _ context: Context
+    ) -> Bool {
+        Quorum.isMet(required, by: tags, stale: stale, or: outside, context)
     }
 
     /// Returns what these promisers require together.

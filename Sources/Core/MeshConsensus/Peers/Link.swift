@@ -13,6 +13,8 @@ struct Link: Sendable {
     var beacon: BeaconTimer
     /// How long the process says that its disk takes.
     var diskDelay: Duration = .zero
+    /// Whether the process last said that its disk may have lost something.
+    var isStale: Bool = false
     var isShaky: Bool = false
     /// The first entry that was last served to the process, how often in a row, and when.
     private var served: (index: UInt64, repeats: Int, time: Instant)

@@ -172,9 +172,10 @@ struct Context: Sendable {
     private func encode(_ message: Message, to: ProcessID, epoch: Epoch, flags: UInt16) -> [UInt8] {
         let delay: Double = log.diskDelay(now: now) / MessageHeader.diskDelayUnit
         let forced: UInt16 = view?.forced == true ? MessageHeader.forced : 0
+        let stale: UInt16 = log.isStale ? MessageHeader.stale : 0
         return message.encoded(
             MessageHeader(
-                flags: flags | forced | UInt16(delay) << 8,
+                flags: flags | forced | stale | UInt16(delay) << 8,
                 sender: me.tag,
                 receiver: to.tag,
                 epoch: epoch,

@@ -2,7 +2,7 @@ import MeshWire
 
 /// The state that a process keeps on its disk, if it has one: the log, its state machine and the promise.
 ///
-/// A durable process promises and acknowledges only what is stored. While its disk fails, it is
+/// A durable process promises and acknowledges only what is stored. While its disk fails or hangs, it is
 /// *halted* and silent, so the others go on as if it had crashed.
 struct ReplicatedLog: Sendable {
     let owner: ProcessID
@@ -26,6 +26,12 @@ struct ReplicatedLog: Sendable {
     private var displayed: Replica?
     /// Whether this process continued a room of which it had only the keys.
     private(set) var isResumed: Bool = false
+    /// Whether the disk may have lost something that a predecessor promised or acknowledged.
+    ///
+    /// It ends in a primary view, whose log has all that was committed.
+    private(set) var isStale: Bool = false
+    /// The promise on the disk at the restart, until this process is in a primary view.
+    private var recoveredPromise: Epoch?
     private var discards: DiscardTracker = DiscardTracker()
     private var writer: LogWriter?
 
@@ -140,6 +146,7 @@ struct ReplicatedLog: Sendable {
     mutating func install(_ next: View, now: Instant) {
         assert(next.start.index <= head && commit <= head)
         (view, viewSince) = (next, now)
+        if next.primary, next.contains(owner) { (isStale, recoveredPromise) = (false, nil) }
     }
 
     /// Cuts the log where a new view starts.
@@ -250,7 +257,7 @@ struct ReplicatedLog: Sendable {
 
     // MARK: Storage
 
-    var isHalted: Bool { writer?.retryAt != nil }
+    var isHalted: Bool { writer?.isFailing == true }
     var isDiskFast: Bool { writer?.isFast == true }
     var isPromiseStored: Bool { writer?.storedPromise ?? promised == promised }
     var storedHead: UInt64 { writer?.storedHead(of: chain) ?? head }
@@ -265,6 +272,9 @@ struct ReplicatedLog: Sendable {
 
     func diskDelay(now: Instant) -> Duration { writer?.delay(now: now) ?? .zero }
 
+    /// Returns whether the disk has just turned out to hang.
+    mutating func detectHang(now: Instant) -> Bool { writer?.detectHang(now: now) == true }
+
     mutating func resume(now: Instant) { writer?.resume(now: now) }
 
     mutating func recover(_ state: RecoveredState) {
@@ -273,6 +283,20 @@ struct ReplicatedLog: Sendable {
         (chain, replica, checkpoints) = (state.log, state.replica, state.checkpoints)
         commit = max(state.header.commit, replica.applied.index)
         (view, promised, writer) = (newestView, state.header.promised, LogWriter(state))
+        (isStale, recoveredPromise) = (state.header.isStale, promised)
+    }
+
+    /// Returns the view's epoch if it lists an earlier process with the same store, or else zero.
+    func epoch(listingPredecessorOf process: ProcessID) -> Epoch {
+        let isListed: Bool? = view?.members.contains {
+            $0.process.voter == process.voter && $0.process != process
+        }
+        return isListed == true ? epoch : .zero
+    }
+
+    /// Takes a peer's word that a predecessor was in a view, which it must have promised and stored.
+    mutating func recall(_ epoch: Epoch) {
+        if let recoveredPromise, epoch > recoveredPromise { isStale = true }
     }
 
     /// Returns the write that brings the disk up to date, if one is due.
@@ -286,7 +310,8 @@ struct ReplicatedLog: Sendable {
             promised: promised,
             commit: commit,
             headHash: chain.headHash,
-            pendingBranch: pendingBranch
+            pendingBranch: pendingBranch,
+            isStale: isStale
         )
         return writer.nextWrite(
             header,

@@ -175,6 +175,8 @@ struct Timeout: Sendable {
     static let fastWrite: Duration = .milliseconds(2)
     static let slowWrite: Duration = .milliseconds(32)
     static let slowestWrite: Duration = .seconds(4)
+    /// How long a write may take before its process steps aside.
+    static let hungWrite: Duration = .seconds(5)
     static let slowWriteLifetime: Duration = .seconds(5)
     /// How long a restarted process looks for the others before its first campaign.
     static let discovery: Duration = .milliseconds(300)

@@ -11,13 +11,16 @@ struct LogWriter: Sendable {
         var promised: Epoch = .zero
         var isViewCommitted: Bool = false
         var pendingBranch: Position?
+        var isStale: Bool = false
     }
 
     /// The entries that are written before the next snapshot, unless the last one was larger.
     private static let snapshotSpacing: Int = 256 << 10
 
     /// When to try again; `nil` unless the last write failed.
-    private(set) var retryAt: Instant?
+    private var retryAt: Instant?
+    /// Whether the write in flight has taken too long.
+    private var isHung: Bool = false
     /// Whether the last write took less time than a leader waits before it resends entries.
     private(set) var isFast: Bool = false
     private var synced: Mark = Mark()
@@ -29,6 +32,7 @@ struct LogWriter: Sendable {
     private var bytesUntilSnapshot: Int = 0
     private var slowest: (time: Duration, expiry: Instant) = (.zero, .zero)
 
+    var isFailing: Bool { isHung || retryAt != nil }
     var storedPromise: Epoch { synced.promised }
 
     init() {}
@@ -59,6 +63,15 @@ struct LogWriter: Sendable {
         return delay < Timeout.slowWrite ? .zero : min(delay, Timeout.slowestWrite)
     }
 
+    /// Returns `true` once for a write that does not end.
+    mutating func detectHang(now: Instant) -> Bool {
+        guard !isHung, let start = inFlight?.start, now - start >= Timeout.hungWrite else {
+            return false
+        }
+        isHung = true
+        return true
+    }
+
     /// Keeps a pause of this process from counting as the disk's delay.
     mutating func resume(now: Instant) { inFlight?.start = now }
 
@@ -76,7 +89,8 @@ struct LogWriter: Sendable {
             headHash: log.headHash,
             promised: header.promised,
             isViewCommitted: isViewCommitted,
-            pendingBranch: header.pendingBranch?.head
+            pendingBranch: header.pendingBranch?.head,
+            isStale: header.isStale
         )
         guard inFlight == nil, retryAt.map({ $0 <= now }) ?? (mark != synced) else { return nil }
         if storedHead(of: log) == 0 { (synced.head, synced.headHash) = (0, .zero) }
@@ -112,7 +126,8 @@ struct LogWriter: Sendable {
     mutating func finish(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
         guard let (expected, mark, start) = inFlight, expected == id else { return false }
         (inFlight, isFast) = (nil, now - start < Timeout.fastWrite)
-        if now - start >= slowest.time || now >= slowest.expiry {
+        // A hang says nothing about the next write.
+        if !exchange(&isHung, with: false), now - start >= slowest.time || now >= slowest.expiry {
             slowest = (now - start, now + Timeout.slowWriteLifetime + (now - start) * 20)
         }
         retryAt = isStored ? nil : now + Timeout.writeRetry

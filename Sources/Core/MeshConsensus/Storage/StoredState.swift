@@ -7,11 +7,13 @@ package struct StoredState: Hashable, Sendable {
     /// The bases of possible merges, and last the state that ``entries`` continue.
     package var snapshots: [[UInt8]] = []
     package var entries: [[UInt8]] = []
+    /// Whether later writes may have been lost, as with a restored backup; it is not stored itself.
+    package var mayBeStale: Bool = false
 
     package init() {}
 
     package mutating func apply(_ write: StorageWrite) {
-        header = write.header
+        (header, mayBeStale) = (write.header, false)
         snapshots = write.snapshots ?? snapshots
         entries = entries.prefix(write.keptEntries) + write.entries
     }
@@ -19,6 +21,9 @@ package struct StoredState: Hashable, Sendable {
 
 /// One transaction on a ``StoredState``; it must be atomic, and synced before it is reported done.
 package struct StorageWrite: Sendable {
+    /// How long a write may take before its process steps aside.
+    package static var timeout: Duration { Timeout.hungWrite }
+
     package var id: UInt64
     package var header: [UInt8]
     /// Replaces all snapshots, unless it is `nil`.
@@ -28,10 +33,23 @@ package struct StorageWrite: Sendable {
     package var entries: [[UInt8]]
 }
 
+extension StorageWrite {
+    /// Creates the write that turns any store into a copy of `state`.
+    package init(replacingAllWith state: StoredState) {
+        self.init(
+            id: 0,
+            header: state.header,
+            snapshots: state.snapshots,
+            keptEntries: 0,
+            entries: state.entries
+        )
+    }
+}
+
 /// The header record of a ``StoredState``.
 ///
 /// ```
-/// version u8 (1) · incarnation u64 · policy · genesis 32 · promised 16 · commit u64 · head hash 32
+/// version u8 (1; 2 if stale) · incarnation u64 · policy · genesis 32 · promised 16 · commit u64 · head hash 32
 /// digest of the snapshots 32 · pending branch blob · digest of all the above 32
 /// ```
 struct StorageHeader: Sendable {
@@ -43,10 +61,12 @@ struct StorageHeader: Sendable {
     var headHash: Digest
     var snapshots: Digest = .zero
     var pendingBranch: Message.Branch?
+    /// Whether the process may have forgotten something, and has not caught up since.
+    var isStale: Bool = false
 
     func encoded(digest: ([UInt8]) -> Digest) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 192)
-        writer.write(UInt8(1))
+        writer.write(UInt8(isStale ? 2 : 1))
         writer.write(incarnation)
         policy.encode(into: &writer)
         writer.write(genesis)
@@ -67,7 +87,8 @@ extension StorageHeader {
         guard digest(body).bytes == bytes.suffix(32) else { throw .invalid(at: body.count) }
         var reader: ByteReader = ByteReader(body.raw)
         let version: UInt8 = try reader.read()
-        guard version == 1 else { throw .unknownType(version, at: 0) }
+        guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
+        isStale = version == 2
         incarnation = try reader.read()
         policy = try PartitionPolicy(reading: &reader)
         genesis = try reader.read()
@@ -100,7 +121,8 @@ package struct RecoveredState: Sendable {
         machine: any StateMachine,
         digest: ([UInt8]) -> Digest
     ) throws(WireError) {
-        let header: StorageHeader = try StorageHeader(decoding: stored.header, digest: digest)
+        var header: StorageHeader = try StorageHeader(decoding: stored.header, digest: digest)
+        header.isStale = header.isStale || stored.mayBeStale
         guard digest(Array(stored.snapshots.joined())) == header.snapshots else {
             throw .invalid(at: 0)
         }

@@ -219,7 +219,7 @@ typedef struct {
     uint32_t owner, mode;
     int64_t byte_count;
     uint64_t device, inode;
-    int64_t modified_nanoseconds;
+    int64_t modified_nanoseconds, changed_nanoseconds;
 } linux_status;
 
 /// LINUX_AT_CWD as a directory means: relative to the working directory.

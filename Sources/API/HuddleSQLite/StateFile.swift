@@ -1,0 +1,133 @@
+import Foundation
+import Huddle
+import MeshConsensus
+import MeshStore
+
+/// Keeps a room's `StoredState` in three tables of blobs; each write is one synced WAL transaction.
+///
+/// The second row of the `header` table counts the writes, as the file's `WriteMark` does.
+final class StateFile {
+    /// The `user_version` of the files that this version writes.
+    private static let format: Int = 1
+    /// The time for which a mark may be unsynced; syncing it with each write would double the latency.
+    private static let markDelay: DispatchTimeInterval = .milliseconds(50)
+
+    let path: String
+    private let database: SQLiteConnection
+    private let mark: WriteMark
+    private var writeCount: UInt64
+    private var nextMarkSync: DispatchTime = DispatchTime(uptimeNanoseconds: 1)
+    /// The inodes of the database, its journal and its mark after the first write.
+    private var inodes: [UInt64?]?
+
+    /// Opens a database for writing, and creates it if necessary.
+    init(_ path: String) throws(DatabaseError) {
+        // SQLite gives the WAL and its index the mode of this file.
+        if !FileManager.default.fileExists(atPath: path) {
+            _ = FileManager.default.createFile(
+                atPath: path,
+                contents: nil,
+                attributes: [.posixPermissions: 0o600]
+            )
+        }
+        (self.path, mark) = (path, WriteMark(ofDatabase: path))
+        database = try SQLiteConnection(path: path)
+        let isNew: Bool = try Self.version(of: database) < Self.format
+        // A write changes a few hundred bytes in each of two pages.
+        for pragma in [
+            "page_size = 1024", "journal_mode = WAL", "synchronous = FULL",
+            "journal_size_limit = 4194304",
+        ] {
+            try database.run("PRAGMA \(pragma)")
+        }
+        if isNew {
+            try database.run("BEGIN IMMEDIATE")
+            for table in ["header", "snapshot", "entry"] {
+                try database.run(
+                    "CREATE TABLE \(table) (id INTEGER PRIMARY KEY, bytes BLOB NOT NULL)"
+                )
+            }
+            try database.run("PRAGMA user_version = \(Self.format)")
+            try database.run("COMMIT")
+        }
+        writeCount = try Self.writeCount(of: database) ?? 0
+    }
+
+    /// Whether the files on the disk are still those that are open.
+    var isInPlace: Bool { inodes == currentInodes }
+
+    /// Reads a database and its number of writes, also on a full disk.
+    static func read(
+        _ path: String
+    ) throws(DatabaseError) -> (state: StoredState, writeCount: UInt64?) {
+        do {
+            return try contents(of: SQLiteConnection(path: path))
+        } catch {
+            guard case .system = error else { throw error }
+            // In this mode, the journal's index is kept in memory instead of in a file.
+            let database: SQLiteConnection = try SQLiteConnection(path: path)
+            try database.run("PRAGMA locking_mode = EXCLUSIVE")
+            return try contents(of: database)
+        }
+    }
+
+    func contents() throws(DatabaseError) -> (state: StoredState, writeCount: UInt64?) {
+        try Self.contents(of: database)
+    }
+
+    func write(_ write: StorageWrite) throws(DatabaseError) {
+        writeCount &+= 1
+        try database.run("BEGIN IMMEDIATE")
+        try replace("header", from: 0, with: [write.header, Array("\(writeCount)".utf8)])
+        if let snapshots = write.snapshots { try replace("snapshot", from: 0, with: snapshots) }
+        try replace("entry", from: write.keptEntries, with: write.entries)
+        try database.run("COMMIT")
+        do {
+            try mark.write(writeCount)
+        } catch {
+            throw .system(path: mark.path, message: "\(error)")
+        }
+        inodes = inodes ?? currentInodes
+        guard DispatchTime.now() >= nextMarkSync else { return }
+        nextMarkSync = DispatchTime.now() + Self.markDelay
+        DispatchQueue.global().asyncAfter(deadline: nextMarkSync, execute: mark.sync)
+    }
+
+    private var currentInodes: [UInt64?] { [path, path + "-wal", mark.path].map(inode) }
+
+    private func replace(
+        _ table: String,
+        from first: Int,
+        with rows: [[UInt8]]
+    ) throws(DatabaseError) {
+        try database.run("DELETE FROM \(table) WHERE id >= ?1", first)
+        for (offset, row) in rows.enumerated() {
+            try database.run("INSERT INTO \(table) VALUES (?1, ?2)", first + offset, row)
+        }
+    }
+
+    private static func contents(
+        of database: SQLiteConnection
+    ) throws(DatabaseError) -> (state: StoredState, writeCount: UInt64?) {
+        _ = try version(of: database)
+        var state: StoredState = StoredState()
+        state.header = try database.run("SELECT bytes FROM header WHERE id = 0").first ?? []
+        state.snapshots = try database.run("SELECT bytes FROM snapshot ORDER BY id")
+        state.entries = try database.run("SELECT bytes FROM entry ORDER BY id")
+        return (state, try writeCount(of: database))
+    }
+
+    private static func writeCount(of database: SQLiteConnection) throws(DatabaseError) -> UInt64? {
+        try database.run("SELECT bytes FROM header WHERE id = 1").first.flatMap {
+            UInt64(String(decoding: $0, as: UTF8.self))
+        }
+    }
+
+    /// Returns the format of a database, and throws if only a newer version can open it.
+    private static func version(of database: SQLiteConnection) throws(DatabaseError) -> Int {
+        let text: [UInt8] = try database.run("PRAGMA user_version").first ?? []
+        let version: Int = Int(String(decoding: text, as: UTF8.self)) ?? 0
+        guard version <= format else { throw .newerFormat(path: database.path, version: version) }
+        return version
+    }
+}

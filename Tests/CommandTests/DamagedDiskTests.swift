@@ -1,0 +1,144 @@
+import Foundation
+import Glibc
+import Testing
+
+@Suite("Disks that lose, refuse or delay writes", .serialized)
+struct DamagedDiskTests {
+    private static let up = "huddle up --detach --loopback"
+    private static let majority = ["--policy", "majority"]
+    private static let rooms = "state/huddle/rooms"
+
+    private func expectViewSize(_ size: Int, of home: Home) throws {
+        try home.eventually("huddle status --json | grep -q '\"viewSize\":\(size)'")
+    }
+
+    @Test(
+        "a member that has lost a write does not outvote the one that still has it",
+        arguments: [
+            "truncate -s $(stat -c %s backup/*-wal) \(rooms)/*-wal",
+            "rm -r \(rooms); cp -a backup \(rooms)",
+            "cp -a backup/. \(rooms)",
+            "cp -a backup/*.db* \(rooms)",
+        ]
+    )
+    func rollback(damage: String) throws {
+        let room = try Household(["ada", "bob", "cy"], roomOptions: Self.majority)
+        try room[0].shell("huddle values set balance old")
+        try room[2].eventually("huddle values get balance --local | grep -x old")
+        try room[0].shell("cp -a \(Self.rooms) backup")
+        kill(try room[2].processID, SIGKILL)
+        try expectViewSize(2, of: room[0])
+        try room[0].eventually("huddle values set balance new")
+        for process in try [room[0], room[1]].map({ try $0.processID }) { kill(process, SIGKILL) }
+        for home in room.homes { try home.eventually("! huddle status") }
+        #expect(try room[0].shell("\(damage); \(Self.up)").contains("backup"))
+        try room[2].shell(Self.up)
+        #expect(try room[2].run("values", "set", "balance", "lost").code != 0)
+        #expect(try room[0].run("status").output.contains("only if all members are present"))
+        try room[1].shell(Self.up)
+        for home in room.homes { try home.eventually("huddle values get balance | grep -x new") }
+        try room[0].eventually("! huddle status | grep 'only if all'")
+    }
+
+    @Test("a room whose folders have all moved resumes", arguments: [1, 2])
+    func moved(count: Int) throws {
+        let room = try Household(Array(["ada", "bob"].prefix(count)), roomOptions: Self.majority)
+        try room[0].shell("huddle values set topic tea")
+        try room.kill()
+        for home in room.homes { try home.shell("mv state old; cp -a old state") }
+        try room.start()
+        try room[0].eventually("huddle values set other milk")
+        #expect(try room[0].shell("huddle values get topic") == "tea\n")
+    }
+
+    @Test(
+        "a state file that is gone or unusable is reported, and restored from a peer",
+        arguments: [
+            ("rm *.db", "was missing"), ("truncate -s 0 *.db", "was damaged"),
+            ("f=$(ls *.db); rm $f; mkdir $f", "was damaged"), ("rm *.mark", "may be outdated"),
+        ]
+    )
+    func lost(damage: String, warning: String) throws {
+        let room = try Household(["ada", "bob"])
+        try room[1].shell("huddle values set topic tea; huddle down; cd \(Self.rooms); \(damage)")
+        #expect(try room[1].shell(Self.up).contains(warning))
+        try room[1].eventually("huddle values get topic | grep -x tea")
+    }
+
+    @Test(
+        "files that are deleted while in use are written again",
+        arguments: ["*.db", "*-wal", "*"]
+    )
+    func deleted(files: String) throws {
+        let room = try Household(["ada"])
+        try room[0].shell(
+            "huddle values set topic tea; rm \(Self.rooms)/\(files); huddle values set other milk"
+        )
+        #expect(try room[0].run("status").output.contains("deleted while in use"))
+        try room.kill()
+        try room.start()
+        #expect(
+            try room[0].shell("huddle values get topic; huddle values get other") == "tea\nmilk\n"
+        )
+    }
+
+    @Test("a damaged record is not passed over for an older room")
+    func record() throws {
+        let room = try Household(["ada"])
+        try room[0].shell(
+            "huddle down; ls \(Self.rooms)/*.room >older; \(Self.up) --room attic; huddle down"
+        )
+        try room[0].shell(
+            "ls \(Self.rooms)/*.room | grep -vFf older >newer; truncate -s 40 $(cat newer)"
+        )
+        let refused = try room[0].run("up", "--detach", "--loopback")
+        #expect(refused.code == 2 && refused.errors.contains("is damaged"))
+        #expect(try room[0].shell("rm $(cat newer); \(Self.up)").contains("'.room' file"))
+    }
+
+    @Test(
+        "a node starts on a full disk, and goes on when there is space",
+        .enabled(if: system("unshare -rm true") == 0, "needs mount namespaces")
+    )
+    func full() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let script = """
+            mkdir -p state; mount -t tmpfs -o size=2m,mode=700 none state; trap "huddle down" EXIT
+            \(Self.up) --room den; huddle values set topic tea; huddle down
+            head -c 3M /dev/zero >state/filler || true
+            \(Self.up); huddle values get topic --local; rm state/filler
+            until huddle values set other milk; do [ $SECONDS -lt 60 ]; sleep 0.05; done
+            """
+        let output = try home.shell("unshare -rm bash -ec '\(script)'")
+        #expect(output.contains("cannot be stored") && output.contains("\ntea\n"), "\(output)")
+    }
+
+    @Test("a leader whose disk hangs steps aside, says why, and returns")
+    func hung() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell(
+            """
+            clang -shared -fPIC -o stall.so -xc - <<'END'
+            #include <stdlib.h>
+            #include <sys/syscall.h>
+            #include <unistd.h>
+            int fdatasync(int file) {
+                while (access(getenv("STALL"), F_OK) == 0) usleep(20000);
+                return syscall(SYS_fdatasync, file);
+            }
+            END
+            huddle down; STALL=$PWD/stall LD_PRELOAD=$PWD/stall.so \(Self.up)
+            """
+        )
+        try expectViewSize(2, of: room[0])
+        try room[1].shell("huddle down; \(Self.up)")
+        try room[1].eventually("huddle values set topic coffee")
+        try expectViewSize(2, of: room[1])
+        try room[0].shell("touch stall")
+        try room[1].shell("huddle values set topic tea")
+        try room[0].eventually("huddle status | grep 'has not finished a write'")
+        try room[0].shell("rm stall")
+        try room[0].eventually("huddle values get topic | grep -x tea")
+    }
+}
