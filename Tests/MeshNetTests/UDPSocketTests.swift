@@ -18,6 +18,29 @@ struct UDPSocketTests {
         [true, false].map { Row(family: family, isOffloadWanted: $0) }
     }
 
+    @Test(
+        "a closed port is reported with the refused bytes, and costs no other datagram",
+        arguments: rows
+    )
+    func refusal(row: Row) throws {
+        var options = UDPSocket.Options(isOffloadWanted: row.isOffloadWanted)
+        options.reportsErrors = true
+        let sender = try UDPSocket(bind: row.loopback, options: options)
+        let receiver = try UDPSocket(bind: row.loopback)
+        // No test binds the discard port.
+        let closed = row.loopback.with(port: 9)
+        sender.send(DatagramBatch([pattern(1, byteCount: 100)], to: closed))
+        sender.send(DatagramBatch([[7]], to: row.loopback.with(port: receiver.port)))
+        #expect(receive(1, from: receiver).map(\.bytes) == [[7]])
+        try #require(
+            waitReadable([sender.descriptor], until: SystemClock.now() + .seconds(30)) == [true]
+        )
+        let refusals = sender.takeRefusals()
+        #expect(refusals.map(\.address) == [closed])
+        #expect(refusals.first?.quote == Array(pattern(1, byteCount: 100).prefix(64)))
+        #expect(sender.takeRefusals().isEmpty)
+    }
+
     @Test("what is sent in runs of equal size arrives datagram by datagram", arguments: rows)
     func batches(row: Row) throws {
         let options = UDPSocket.Options(isOffloadWanted: row.isOffloadWanted)

@@ -45,7 +45,8 @@ import Testing
         }
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
         let ofHosts: [Swarm.Class] = [
-            .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut,
+            .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp, .hungDisk,
+            .rollback,
         ]
         for kind in Swarm.Class.allCases where !(rare + ofHosts).contains(kind) {
             let share = swarms.count { $0.classes.contains(kind) }

@@ -60,8 +60,16 @@ extension Node {
     private func receiveData(from index: Int, into batch: inout ReceiveBatch) {
         for _ in 0..<4 {
             socket.sockets[index].receive(into: &batch)
+            // A socket that is readable without datagrams has errors.
+            guard !batch.isEmpty else { return receiveErrors(from: index) }
             handleReceived(&batch, isDiscovery: false)
             guard batch.isFull else { return }
+        }
+    }
+
+    private func receiveErrors(from index: Int) {
+        for (address, quote) in socket.sockets[index].takeRefusals() {
+            handle(.portUnreachable(address, quote: quote))
         }
     }
 

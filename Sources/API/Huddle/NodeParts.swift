@@ -161,6 +161,7 @@ struct NodeParts: ~Copyable {
         let scope: DataPort.Scope = isLocal ? .loopback : .everywhere
         var options: UDPSocket.Options = UDPSocket.Options()
         options.bufferBytes = configuration.socketBufferBytes ?? options.bufferBytes
+        options.reportsErrors = true
         do {
             var opened: DataPort?
             for number in preferred where opened == nil {

@@ -111,6 +111,12 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         core.disconnect(process)
     }
 
+    /// Takes a report that the port of `process` is closed, as a hint that it may have ended.
+    package mutating func refused(by process: ProcessID, now: Instant) {
+        core.enter(now)
+        core.recordRefusal(by: process)
+    }
+
     /// Notes that any authenticated packet came from `process`; cheap.
     ///
     /// `timeout` is the transport's round-trip timeout, if it has measured one. `isBulk` means that

@@ -113,6 +113,10 @@ struct Coordinator: Sendable {
         context.peers.disconnect(process, view: context.view)
     }
 
+    mutating func recordRefusal(by process: ProcessID) {
+        if context.role != .left { Probing.receiveRefusal(by: process, &context) }
+    }
+
     mutating func recordTraffic(of process: ProcessID, timeout: Duration?, isBulk: Bool) {
         let wasSuspectedFalsely: Bool = context.peers.recordTraffic(
             of: process,

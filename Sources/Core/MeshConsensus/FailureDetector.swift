@@ -11,6 +11,8 @@ struct FailureDetector: Sendable {
     private(set) var lastResponse: Instant
     /// The number of probes sent during the current silence.
     private(set) var probeCount: Int = 0
+    /// When the process's host reported its port closed, unless it has been heard since.
+    private(set) var refusedAt: Instant?
     private var nextProbe: Instant
     private var lastVouched: Instant
     private var lastBulk: Instant?
@@ -25,7 +27,12 @@ struct FailureDetector: Sendable {
     mutating func recordResponse(now: Instant) { lastResponse = now }
 
     /// Records that a helper has reached the process.
-    mutating func recordVouch(now: Instant) { lastVouched = now }
+    mutating func recordVouch(now: Instant) { (lastVouched, refusedAt) = (now, nil) }
+
+    /// Records a hint that the process has ended, which starts a new burst of probes.
+    mutating func recordRefusal(now: Instant) {
+        if refusedAt == nil { (refusedAt, probeCount) = (now, 0) }
+    }
 
     func isVouchedFor(since instant: Instant) -> Bool { lastVouched > instant }
 
@@ -39,11 +46,13 @@ struct FailureDetector: Sendable {
     }
 
     /// Starts watching the process in a new view.
-    mutating func admit(now: Instant) { (lastResponse, probeCount, evictedAt) = (now, 0, nil) }
+    mutating func admit(now: Instant) {
+        (lastResponse, probeCount, evictedAt, refusedAt) = (now, 0, nil, nil)
+    }
 
     /// Discounts the silence so far, because this process was paused and could not listen.
     mutating func resume(now: Instant) {
-        (lastResponse, lastVouched, nextProbe, probeCount) = (now, now, now, 0)
+        (lastResponse, lastVouched, nextProbe, probeCount, refusedAt) = (now, now, now, 0, nil)
     }
 
     /// Records that the process was dropped from the view, without having left.
@@ -51,6 +60,7 @@ struct FailureDetector: Sendable {
 
     /// Records any packet from the process, and returns whether it disproves a recent eviction.
     mutating func recordPacket(now: Instant) -> Bool {
+        refusedAt = nil
         guard let eviction = evictedAt.take(), now - eviction < Timeout.falseSuspicion else {
             return false
         }

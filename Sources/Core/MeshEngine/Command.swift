@@ -56,6 +56,8 @@ package enum Command: Sendable {
     indirect case backgroundLoad([UInt8], to: NodeID)
     /// The host's addresses changed; `own` are for peers, and `lost` are the IP addresses that are gone.
     case networkChanged(own: [SocketAddress], lost: [SocketAddress])
+    /// An ICMP error says that nobody listens at this address; `quote` is the start of the refused datagram.
+    indirect case portUnreachable(SocketAddress, quote: [UInt8])
 }
 
 /// Where somebody who invites can be found.

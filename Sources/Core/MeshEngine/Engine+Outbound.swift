@@ -73,6 +73,13 @@ extension Engine {
             contacts.hurry(now: now)
             discovery.hurry(now: now)
             playback.clock.restart(now: now)
+        case .portUnreachable(let address, let quote):
+            guard
+                let process = endpoint.recipient(of: quote.raw, at: address).flatMap({
+                    link($0)?.process
+                })
+            else { break }
+            consensus?.refused(by: process, now: now)
         }
     }
 

@@ -102,7 +102,9 @@ struct FailoverBench {
         )
         var result = FigureBatch.Result()
         Parallel.inOrder(0...UInt64(batches.count - 1), jobs: Parallel.cores) {
-            batches[Int($0)].run()
+            var batch: FigureBatch = batches[Int($0)]
+            batch.reportsClosedPorts = true
+            return batch.run()
         } body: {
             result.add($0)
         }

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
+#include <time.h>
+#include <linux/errqueue.h>
 #include <linux/gen_stats.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
@@ -529,6 +531,40 @@ int linux_enable_packet_info(int fd, bool ipv6) {
                 : set_int(fd, IPPROTO_IP, IP_PKTINFO, 1);
 }
 
+int linux_enable_errors(int fd, bool ipv6) {
+    return ipv6 ? set_int(fd, IPPROTO_IPV6, IPV6_RECVERR, 1) : set_int(fd, IPPROTO_IP, IP_RECVERR, 1);
+}
+
+int linux_receive_error(int fd, linux_address *destination, uint8_t *quote, int capacity) {
+    address_storage name;
+    union {
+        struct cmsghdr align;
+        char bytes[256];
+    } control;
+    struct iovec piece = {.iov_base = quote, .iov_len = (size_t)capacity};
+    struct msghdr header = {
+        .msg_name = &name,
+        .msg_namelen = sizeof name,
+        .msg_iov = &piece,
+        .msg_iovlen = 1,
+        .msg_control = &control,
+        .msg_controllen = sizeof control,
+    };
+    int count = (int)RETRY(recvmsg(fd, &header, MSG_ERRQUEUE | MSG_DONTWAIT));
+    if (count < 0) return count;
+    for (struct cmsghdr *item = CMSG_FIRSTHDR(&header); item; item = CMSG_NXTHDR(&header, item)) {
+        if (!(item->cmsg_level == IPPROTO_IP && item->cmsg_type == IP_RECVERR) &&
+            !(item->cmsg_level == IPPROTO_IPV6 && item->cmsg_type == IPV6_RECVERR))
+            continue;
+        struct sock_extended_err error;
+        memcpy(&error, CMSG_DATA(item), sizeof error);
+        if (error.ee_errno != ECONNREFUSED || header.msg_namelen == 0) break;
+        *destination = decode_address(&name.any);
+        return count;
+    }
+    return 0;
+}
+
 int linux_supports_segments(int fd) { return get_int(fd, IPPROTO_UDP, UDP_SEGMENT); }
 
 typedef union {
@@ -639,7 +675,11 @@ int linux_send(int fd, bool ipv6, const uint8_t *storage, const linux_message *l
             add_control(header, IPPROTO_IP, IP_PKTINFO, &info, sizeof info);
         }
     }
-    return RETRY(sendmmsg(fd, messages, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL));
+    // With linux_enable_errors, an ICMP error about an earlier datagram fails the next send once.
+    for (int attempt = 0;; attempt++) {
+        int result = RETRY(sendmmsg(fd, messages, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL));
+        if (result >= 0 || result == -EAGAIN || result == -ENOBUFS || attempt == 2) return result;
+    }
 }
 
 // MARK: TCP, to measure beside

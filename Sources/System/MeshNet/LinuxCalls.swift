@@ -255,3 +255,10 @@ func makeSocketPair() throws(SystemError) -> (Int32, Int32) {
     try checked("socketpair", unsafe linux_socket_pair(&ends.0, &ends.1))
     return ends
 }
+
+/// Takes one error from a UDP socket; see `linux_receive_error`.
+func receiveError(_ socket: Int32, destination: inout linux_address, quote: inout [UInt8]) -> Int32
+{
+    let capacity: Int32 = Int32(quote.count)
+    return unsafe linux_receive_error(socket, &destination, &quote, capacity)
+}

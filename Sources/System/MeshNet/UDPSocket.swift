@@ -12,6 +12,8 @@ package final class UDPSocket {
         package var isOffloadWanted = true
         /// Bytes asked for each of the two socket buffers: 4 MiB (`20-transport.md` §6).
         package var bufferBytes = 4 << 20
+        /// Whether ICMP errors are queued; the socket is then readable until ``UDPSocket/takeRefusals()``.
+        package var reportsErrors: Bool = false
 
         package init(isOffloadWanted: Bool = true, bufferBytes: Int = 4 << 20) {
             self.isOffloadWanted = isOffloadWanted
@@ -68,6 +70,7 @@ package final class UDPSocket {
         if address.with(port: 0) == .any(family) {
             try checked("setsockopt", linux_enable_packet_info(number, isIPv6))
         }
+        if options.reportsErrors { try checked("setsockopt", linux_enable_errors(number, isIPv6)) }
         isCoalescing = options.isOffloadWanted && linux_enable_gro(number) >= 0
         let isSegmenting = options.isOffloadWanted && linux_supports_segments(number) >= 0
         sender = SegmentedSender(family: family, isSegmenting: isSegmenting)
@@ -85,12 +88,30 @@ package final class UDPSocket {
     package func receive(into batch: inout ReceiveBatch) {
         let count = batch.receive(from: socket.number)
         guard count >= 0 else {
-            if -count != SystemError.Code.again { receiveErrors += 1 }
+            if -count != SystemError.Code.again, -count != SystemError.Code.connectionRefused {
+                receiveErrors += 1
+            }
             return
         }
         received += batch.datagrams.count
         receivedBytes += batch.datagrams.reduce(0) { $0 + $1.byteCount }
         truncated += batch.truncated
+    }
+
+    /// Takes up to 64 queued errors, and returns the closed ports among them with the start of each refused datagram.
+    package func takeRefusals() -> [(address: SocketAddress, quote: [UInt8])] {
+        var refusals: [(address: SocketAddress, quote: [UInt8])] = []
+        var (destination, quote): (linux_address, [UInt8]) = (
+            linux_address(), Array(repeating: 0, count: 64)
+        )
+        for _ in 0..<64 {
+            let count: Int32 = receiveError(socket.number, destination: &destination, quote: &quote)
+            guard count >= 0 else { break }
+            if count > 0 {
+                refusals.append((SocketAddress(destination), Array(quote.prefix(Int(count)))))
+            }
+        }
+        return refusals
     }
 
     /// Sends the datagrams of `batch` that go to addresses of this family, the others not.

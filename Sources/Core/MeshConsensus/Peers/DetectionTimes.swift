@@ -54,6 +54,12 @@ struct DetectionTimes {
             + link.detector.queueAllowance(now: now)
     }
 
+    /// Returns how long a peer whose port was reported closed has to answer, directly or through a helper.
+    func confirmation(_ link: Link) -> Duration {
+        (Timeout.closedPort + link.timer.timeout * 2) * (1 + peers.health)
+            + link.detector.queueAllowance(now: now)
+    }
+
     private func scaled(by caution: Double) -> Duration {
         let factor: Double = caution * Double(1 + peers.health)
         guard factor > 1 else { return base }

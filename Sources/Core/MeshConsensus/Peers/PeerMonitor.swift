@@ -27,7 +27,7 @@ struct PeerMonitor: Sendable {
         for tag in context.view?.tags ?? [] where isWatched(tag, context) {
             guard let link = context.peers[tag] else { continue }
             let late: Instant = link.detector.lastResponse + times.probing(link)
-            let isLate: Bool = late <= context.now
+            let isLate: Bool = late <= context.now || link.detector.refusedAt != nil
             next = min(next, isLate ? context.now + context.timeout(tick, for: link.process) : late)
         }
         return next

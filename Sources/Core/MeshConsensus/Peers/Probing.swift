@@ -32,10 +32,25 @@ enum Probing {
         delegate(probe(of: process.tag, nonce: nonce, context), &context)
     }
 
+    /// Probes the leader at once if its host has reported a closed port; the report alone proves nothing.
+    static func receiveRefusal(by process: ProcessID, _ context: inout Context) {
+        guard process == context.view?.leader, context.log.isMember,
+            context.peers[process.tag]?.path.hasHelper == false
+        else { return }
+        context.updateLink(process.tag) { $0.detector.recordRefusal(now: $1) }
+        probeIfDue(process, &context)
+    }
+
     /// Returns whether the leader has a quorum and was heard so lately that nobody may replace it.
     static func hearsLeader(_ context: Context) -> Bool {
         guard context.peers.leaderHasQuorum, let link = context.peers[context.log.epoch.proposer]
         else { return false }
+        // Like the lease, this ends before the first successor campaigns.
+        if let since = link.detector.refusedAt,
+            context.now - since > context.detection.confirmation(link) / 2
+        {
+            return false
+        }
         return context.now - link.detector.lastResponse - link.timer.slack < context.detection.lease
     }
 
@@ -47,13 +62,18 @@ enum Probing {
         let since: Instant = max(link.detector.lastResponse, context.log.viewSince)
         let silence: Duration = context.now - since
         let start: Duration = context.detection.probing(link)
-        guard silence > start else {
+        guard silence > start || link.detector.refusedAt != nil else {
             if link.detector.probeCount > 0 {
                 context.peers.update(process.tag) { $0.detector.stopProbing() }
             }
             return false
         }
         probeIfDue(process, &context)
+        if let since = link.detector.refusedAt,
+            context.now - since > context.detection.confirmation(link)
+        {
+            return true
+        }
         let limit: Duration = context.detection.suspicion(link)
         guard silence > limit else { return false }
         if link.detector.isVouchedFor(since: context.now - limit), silence < vouching {

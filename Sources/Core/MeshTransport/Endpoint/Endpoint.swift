@@ -146,6 +146,16 @@ package struct Endpoint: ~Copyable {
         return keys.peer
     }
 
+    /// Returns the peer to which a data packet that begins with `quote` was sent under its current keys.
+    ///
+    /// Only somebody on the path knows the index in that header, and it changes with each handshake.
+    package func recipient(of quote: RawSpan, at address: SocketAddress) -> NodeID? {
+        guard let index = DataHeader(quote)?.receiverIndex else { return nil }
+        return table.all.first {
+            $0.isConnected && $0.address == address && $0.current?.box.traffic.remoteIndex == index
+        }?.nodeID
+    }
+
     /// Returns the frames of a data packet for a capture, and changes nothing.
     package func inspect(_ datagram: RawSpan, isOutgoing: Bool) -> [UInt8]? {
         guard let index = DataHeader(datagram)?.receiverIndex else { return nil }

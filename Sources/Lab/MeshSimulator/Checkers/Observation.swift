@@ -29,6 +29,8 @@ package struct Observation: Sendable {
     package var tag: UInt64
     /// Its name in quorums.
     package var voter: UInt64
+    /// Whether its disk may have lost something, so that it votes only together with all others.
+    package var isStale: Bool = false
     /// What it is in its room.
     package var role: Role
     /// The highest epoch it promised.

@@ -18,16 +18,19 @@ package struct Weight: Sendable {
         // Where anybody leads, or goes on without the weight, nothing is lost.
         let isGoingOn = core.contains { $0.seen.role == .leader || $0.seen.view?.forced == true }
         let isMajority = core.contains { $0.seen.role == .suspended }
-        let tags = core.map(\.seen.voter)
-        let sound = core.filter { _, required in
-            required.map { $0.allSatisfy { $0.isOutweighed(by: tags) } } ?? false
+        func isMet(_ required: PrimaryConfiguration, by processes: [Observation]) -> Bool {
+            required.isOutweighed(by: processes.filter { !$0.isStale }.map(\.voter))
+                || required.tags.allSatisfy(processes.map(\.voter).contains)
         }
-        let voters = sound.map(\.seen.voter)
+        let sound = core.filter { _, required in
+            required.map { $0.allSatisfy { isMet($0, by: core.map(\.seen)) } } ?? false
+        }
+        let voters = sound.map(\.seen)
         let required = sound.compactMap(\.required).flatMap(\.self)
         let newest = required.filter(\.isCommitted).map(\.epoch).max() ?? .zero
         lacksQuorum =
             voters.isEmpty
-            || !required.allSatisfy { $0.epoch < newest || $0.isOutweighed(by: voters) }
+            || !required.allSatisfy { $0.epoch < newest || isMet($0, by: voters) }
         isLost = isMajority && !isGoingOn && lacksQuorum
     }
 }

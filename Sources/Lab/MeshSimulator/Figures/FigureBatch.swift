@@ -12,6 +12,8 @@ package struct FigureBatch: Sendable {
     package var seed: UInt64
     /// How many trials.
     package var count: Int
+    /// Whether the host of a dead process reports its closed port.
+    package var reportsClosedPorts: Bool = false
 
     /// What a batch gave.
     package struct Result: Sendable {
@@ -99,6 +101,7 @@ package struct FigureBatch: Sendable {
             seed: seed,
             registers: isJoin ? Self.megabyte : 0
         )
+        if reportsClosedPorts { room.world.forgedErrors = 0 }
         let delay = trial == .commit ? FigureRoom.roundTrip / 2 : FigureNetwork.delay.mean
         let jitter = trial == .commit ? .zero : FigureNetwork.delay.jitter
         room.setNetwork(network, delay: delay, jitter: jitter)

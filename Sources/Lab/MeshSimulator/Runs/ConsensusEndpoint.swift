@@ -116,6 +116,10 @@ struct ConsensusEndpoint: ~Copyable {
         case .joinVia(let process): consensus.join(via: process, now: now)
         case .adoptPrimary: consensus.adoptPrimary(now: now)
         case .expel(let process): consensus.expel(process, now: now)
+        case .portUnreachable(let address):
+            for peer in peers where peer.address == address {
+                consensus.refused(by: peer.process, now: now)
+            }
         case .read(let request, let level):
             tickets[consensus.read(readsStale ? .local : level, now: now)] = request
         case .submit(let operation, let register, let request, let level, let requiresPrimary):

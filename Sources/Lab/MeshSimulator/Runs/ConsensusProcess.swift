@@ -31,6 +31,8 @@ package final class ConsensusProcess: MeshProcess {
         case adoptPrimary
         /// Remove a process, as the leader does for a kick.
         case expel(ProcessID)
+        /// An ICMP error says that nobody listens at this address.
+        case portUnreachable(SocketAddress)
     }
 
     /// What the process tells the workload.
@@ -85,6 +87,10 @@ package final class ConsensusProcess: MeshProcess {
     package var transfers: Int { endpoint.transfers }
 
     package func handle(command: Command, now: Instant) { endpoint.handle(command, now: now) }
+
+    package static func portUnreachable(_ address: SocketAddress, quote: [UInt8]) -> Command? {
+        .portUnreachable(address)
+    }
 
     package func handleTimer(now: Instant) { endpoint.handleTimer(now: now) }
 

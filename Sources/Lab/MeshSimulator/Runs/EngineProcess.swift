@@ -102,6 +102,10 @@ package final class EngineProcess: MeshProcess {
         .networkChanged(own: own, lost: lost)
     }
 
+    package static func portUnreachable(_ address: SocketAddress, quote: [UInt8]) -> Command? {
+        .portUnreachable(address, quote: quote)
+    }
+
     package func handleTimer(now: Instant) {
         engine.handle(.timer, now: now)
     }
@@ -126,7 +130,8 @@ package final class EngineProcess: MeshProcess {
             var emitted: [Event] = engine.events.removeAll()
             deadline = earliest(deadline, client?.poll(&emitted, of: engine, now: now))
             for case .store(let write) in emitted {
-                disk?.begin(write, head: head.index, now: now)
+                let voters: Int = engine.inspectConsensus { $0.view?.voters.count ?? 0 } ?? 0
+                disk?.begin(write, head: head.index, isReplicated: voters >= 3, now: now)
             }
             emitted.drain(into: &events)
             commands = client?.calls.takeCommands() ?? []
@@ -177,7 +182,7 @@ package final class EngineProcess: MeshProcess {
                 life: life,
                 hashingState: hashingState
             )
-            seen.voter = process.voter
+            (seen.voter, seen.isStale) = (process.voter, $0.isStale)
             return seen
         }
     }

@@ -26,6 +26,8 @@ extension SimulationRun {
         case .firewall(let node, let isOn): world.nodes[node].firewall = isOn ? Firewall() : nil
         case .diskLatency(let node, let time): disks[node]?.latency = time
         case .diskFull(let node, let isFull): disks[node]?.isFull = isFull
+        case .rollback(let node, let writes): disks[node]?.rollback = writes
+        case .icmp(let percent): world.forgedErrors = Double(percent) / 100
         case .remove(let node, let author): try remove(node, by: author)
         case .multihome(let node): try check(world.addAddress(node))
         case .crash, .restart, .pause, .leave, .crashBeforeSending, .slow, .jump, .sleep, .move,

@@ -296,6 +296,7 @@ package class SimulationRun<Process: MeshProcess> {
         heal()
         world.faults.clear()
         world.drops = nil
+        if world.forgedErrors != nil { world.forgedErrors = 0 }
         for node in world.nodes { node.firewall = nil }
         for node in swarm.disks { disks[node]?.repair() }
         for index in world.nodes.indices { world.slow(index, cost: .zero) }

@@ -53,6 +53,10 @@ package enum FaultAction: Hashable, Sendable {
     case diskLatency(Int, Duration)
     /// A node's disk refuses writes; or that ends.
     case diskFull(Int, Bool)
+    /// A node's disk loses this many synced writes before its next start.
+    case rollback(Int, writes: Int)
+    /// Hosts report closed ports by ICMP, and this share of delivered datagrams gets a forged report.
+    case icmp(forgedPercent: Int)
     /// One member removes another from the room.
     case remove(Int, by: Int)
 }
@@ -101,6 +105,8 @@ extension FaultAction: CustomStringConvertible {
         case .endClone(let node): "unclone n\(node)"
         case .diskLatency(let node, let time): "disk n\(node) \(FaultUnits.text(time))"
         case .diskFull(let node, let isFull): "\(isFull ? "fill" : "unfill") n\(node)"
+        case .rollback(let node, let writes): "rollback n\(node) \(writes)"
+        case .icmp(let percent): "icmp \(percent)%"
         case .remove(let node, let author): "remove n\(author)->n\(node)"
         }
     }

@@ -322,6 +322,13 @@ extension FaultAction {
         case "disk": return .diskLatency(try node(words, count: 3), try duration(words))
         case "fill": return .diskFull(try node(words, count: 2), true)
         case "unfill": return .diskFull(try node(words, count: 2), false)
+        case "rollback":
+            let node = try node(words, count: 3)
+            guard let writes = Int(rest[1]), (1...100).contains(writes) else {
+                throw trouble(words)
+            }
+            return .rollback(node, writes: writes)
+        case "icmp" where rest.count == 1: return .icmp(forgedPercent: try percent(words, rest[0]))
         case "remove" where rest.count == 1:
             guard let cut = cut(rest[0]) else { throw trouble(words) }
             return .remove(cut.to, by: cut.from)

@@ -110,7 +110,7 @@ extension FaultAction {
     /// The same with other names for the nodes; `nil` if it is about one that has none.
     func renamed(_ name: (Int) -> Int?) -> FaultAction? {
         switch self {
-        case .conditions, .heal, .outages, .drop: return self
+        case .conditions, .heal, .outages, .drop, .icmp: return self
         case .clog(let from, let to, let length):
             guard let from = name(from), let to = name(to) else { return nil }
             return .clog(from: from, to: to, for: length)
@@ -129,6 +129,8 @@ extension FaultAction {
         case .endClone(let node): return name(node).map { .endClone($0) }
         case .diskLatency(let node, let time): return name(node).map { .diskLatency($0, time) }
         case .diskFull(let node, let isFull): return name(node).map { .diskFull($0, isFull) }
+        case .rollback(let node, let writes):
+            return name(node).map { .rollback($0, writes: writes) }
         case .remove(let node, let author):
             guard let node = name(node), let author = name(author) else { return nil }
             return .remove(node, by: author)

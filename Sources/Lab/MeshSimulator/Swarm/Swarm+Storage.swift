@@ -27,6 +27,46 @@ extension Swarm {
         return script
     }
 
+    /// Lets one disk hang, and one lose synced writes; two such losses could take all copies of a write.
+    static func damage(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        var random: SeededGenerator = seed.stream("swarm.damage")
+        var script: [PlannedFault] = []
+        // The hung write ends before the faults do.
+        let hang: Duration = .seconds(7)
+        if swarm.has(.hungDisk), let node = swarm.disks.randomElement(using: &random),
+            let time = swarm.times(.seconds(2), &random).first,
+            time + hang + .seconds(1) < swarm.safety.upperBound
+        {
+            script.append(PlannedFault(time: time, action: .diskLatency(node, hang)))
+            script.append(
+                PlannedFault(time: time + .seconds(1), action: .diskLatency(node, .milliseconds(2)))
+            )
+        }
+        guard swarm.has(.rollback),
+            let node = swarm.disks.filter({ $0 != swarm.anchor }).randomElement(using: &random)
+        else { return script }
+        for time in swarm.times(.seconds(3), &random) {
+            script.append(
+                PlannedFault(time: time, action: .rollback(node, writes: 1 << (random.next() % 7)))
+            )
+            script.append(
+                PlannedFault(
+                    time: time + random.duration(in: .milliseconds(1)...(.seconds(1))),
+                    action: .restart(node)
+                )
+            )
+        }
+        return script
+    }
+
+    /// Lets hosts report closed ports, and in half of the runs lets somebody on the path forge such reports.
+    static func errors(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        let percent: Int = seed.mixed("swarm.forged") < 50 ? 0 : 2
+        return swarm.has(.icmp)
+            ? [PlannedFault(time: swarm.safety.lowerBound, action: .icmp(forgedPercent: percent))]
+            : []
+    }
+
     /// Lets members remove others, though never the anchor.
     static func removals(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
         guard swarm.has(.removal) else { return [] }

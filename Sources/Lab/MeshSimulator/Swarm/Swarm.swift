@@ -18,8 +18,8 @@ package struct Swarm: Sendable {
         case longLinks, slowLinks
         // These and `move` are drawn for a ``Shape/hosts`` run.
         case multihoming, firewall
-        // So are these; the last two need the first.
-        case removal, disks, diskFaults, powerCut
+        // So are these; those after `disks` need it.
+        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback
     }
 
     /// How large a run is, and which classes of faults it may have.
@@ -93,10 +93,11 @@ package struct Swarm: Sendable {
         self.nodes = count
         anchor = Int(shape.next() % UInt64(count))
         let rare: [Class] = [.longLinks, .slowLinks]
-        let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal] : []
-        let ofDisks: [Class] = [.disks, .diskFaults, .powerCut]
+        let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal, .icmp] : []
+        let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + ofDisks + [.multihoming, .firewall, .removal]).contains($0)
+            !(Self.wideClasses + rare + ofDisks + [.multihoming, .firewall, .removal, .icmp])
+                .contains($0)
                 && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
@@ -125,6 +126,7 @@ package struct Swarm: Sendable {
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
+            Self.damage, Self.errors,
         ] {
             script += part(self, generator)
         }
@@ -169,7 +171,9 @@ package struct Swarm: Sendable {
             case .partition, .oneWay, .flapping, .crash, .pause, .clock, .asymmetry: break
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
-            case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut: break
+            case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp,
+                .hungDisk, .rollback:
+                break
             }
         }
         return conditions

@@ -20,6 +20,8 @@ package protocol SimulatedProcess: AnyObject {
     func handle(datagram: RawSpan, on path: NetworkPath, now: Instant)
     /// The command that tells a process its host's addresses, if it wants to know them.
     static func networkChanged(own: [SocketAddress], lost: [SocketAddress]) -> Command?
+    /// The command that reports an ICMP error about a datagram, if the process wants to know.
+    static func portUnreachable(_ address: SocketAddress, quote: [UInt8]) -> Command?
     /// Takes notice that the deadline it was given has come.
     func handleTimer(now: Instant)
     /// Takes a command of the application.
@@ -34,6 +36,10 @@ extension SimulatedProcess {
     }
 
     package static func networkChanged(own: [SocketAddress], lost: [SocketAddress]) -> Command? {
+        nil
+    }
+
+    package static func portUnreachable(_ address: SocketAddress, quote: [UInt8]) -> Command? {
         nil
     }
 

@@ -37,6 +37,9 @@ package final class World<Process: SimulatedProcess> {
     /// One kind of message that is lost, as if the network hated it.
     package var drops: Drops?
 
+    /// `nil` if hosts are silent about closed ports; otherwise the share of delivered datagrams that get a forged error.
+    var forgedErrors: Double?
+
     /// Messages of some codes are lost with this probability; all others pass.
     package struct Drops: Hashable, Sendable {
         package var codes: [UInt8]
@@ -260,6 +263,12 @@ package final class World<Process: SimulatedProcess> {
         on path: NetworkPath,
         to node: SimulatedNode<Process>
     ) -> Step? {
+        if let share = forgedErrors, node.process == nil || mischief.happens(share),
+            let address = path.local?.with(port: node.address.port),
+            let error = Process.portUnreachable(address, quote: Array(bytes.prefix(64)))
+        {
+            submit(error, to: from, at: time + baseDelay)
+        }
         guard node.process != nil else { return nil }
         delivered.datagrams &+= 1
         delivered.bytes &+= UInt64(bytes.count)

@@ -146,6 +146,11 @@ int linux_send_buffer(int fd);
 int linux_probe_path(int fd, bool ipv6);
 int linux_enable_gro(int fd);
 int linux_enable_packet_info(int fd, bool ipv6);
+/// Queues ICMP errors for `linux_receive_error`; the socket is readable until they are taken.
+int linux_enable_errors(int fd, bool ipv6);
+/// Takes one queued error. For "port unreachable", stores the destination and the start of the refused
+/// datagram, and returns that length. Returns 0 for any other error, and -EAGAIN if there is none.
+int linux_receive_error(int fd, linux_address *destination, uint8_t *quote, int capacity);
 /// Whether the kernel knows UDP_SEGMENT.
 int linux_supports_segments(int fd);
 

@@ -1,0 +1,49 @@
+import MeshConsensus
+import MeshWire
+import Testing
+
+@Suite("Reports of a closed port") struct ClosedPortTests {
+    private func report(_ leader: Int, to followers: [Int], in cluster: inout Cluster) {
+        for index in followers {
+            cluster.nodes[index].consensus.refused(
+                by: cluster.nodes[leader].process,
+                now: cluster.now
+            )
+            cluster.wake(index)
+        }
+    }
+
+    @Test("a leader that has ended is replaced within 100 ms", arguments: [2, 3, 5], UInt64(1)...5)
+    func failover(count: Int, seed: UInt64) throws {
+        var cluster = Cluster(seed: seed, count: count)
+        cluster.form()
+        let all = Array(0..<count)
+        #expect(cluster.settle(all) == true)
+        cluster.run(for: .seconds(1))
+        let leader = try #require(cluster.leader(all))
+        let rest = all.filter { $0 != leader }
+        cluster.crash(leader)
+        cluster.run(for: .milliseconds(10))
+        report(leader, to: rest, in: &cluster)
+        cluster.run(for: .milliseconds(90))
+        #expect(cluster.isOneView(rest))
+        #expect(cluster.failures.isEmpty)
+    }
+
+    @Test("false reports cause no election", arguments: [2, 3, 5], UInt64(1)...3)
+    func forged(count: Int, seed: UInt64) throws {
+        var cluster = Cluster(seed: seed, count: count)
+        cluster.form()
+        let all = Array(0..<count)
+        #expect(cluster.settle(all) == true)
+        cluster.run(for: .seconds(1))
+        let leader = try #require(cluster.leader(all))
+        let promised = cluster.nodes[leader].consensus.promised
+        cluster.loss = 0.05
+        for _ in 0..<200 {
+            report(leader, to: all.filter { $0 != leader }, in: &cluster)
+            cluster.run(for: .milliseconds(17))
+        }
+        #expect(cluster.nodes.allSatisfy { $0.consensus.promised == promised })
+    }
+}
