@@ -40,6 +40,29 @@ struct DamagedDiskTests {
         try room[0].eventually("! huddle status | grep 'only if all'")
     }
 
+    @Test(
+        "histories that differ after a restored backup are merged, and the losing write is a conflict"
+    )
+    func fork() throws {
+        let room = try Household(["ada", "bob"], roomOptions: Self.majority)
+        try room[1].shell("huddle down")
+        try room[0].shell("huddle values set topic old; cp -a \(Self.rooms) backup")
+        try room[1].shell(Self.up)
+        try expectViewSize(2, of: room[1])
+        try room[0].shell("huddle down")
+        try room[1].shell("huddle values set topic tea; huddle down")
+        try room[0].shell(
+            "rm -r \(Self.rooms); cp -a backup \(Self.rooms); \(Self.up); huddle values set topic coffee"
+        )
+        try room[1].shell(Self.up)
+        for home in room.homes {
+            try home.eventually("huddle values conflicts | grep topic")
+            let shown = try home.shell("huddle values get topic --local; huddle values conflicts")
+            #expect(shown.contains("tea") && shown.contains("coffee"))
+        }
+        try room[0].eventually("huddle values set other milk")
+    }
+
     @Test("a room whose folders have all moved resumes", arguments: [1, 2])
     func moved(count: Int) throws {
         let room = try Household(Array(["ada", "bob"].prefix(count)), roomOptions: Self.majority)

@@ -316,7 +316,9 @@ struct Coordinator: Sendable {
             }
             return
         }
-        guard let leader = view.leader, !election.awaitsInstall(context) else { return }
+        guard let leader = view.leader, !election.awaitsInstall(context),
+            !joiner.isRejoining(context)
+        else { return }
         let isSuspected: Bool =
             Probing.watch(leader, vouching: context.timeout(.vouching, for: leader), &context)
             || context.role == .suspended && !joiner.hasContacts
@@ -762,7 +764,9 @@ struct Coordinator: Sendable {
         for action in actions {
             switch action {
             case .cancel, .redirect, .restored: break
-            case .diverge: quorum.hurry(context)
+            case .diverge(let isFork):
+                if isFork { quorum.recordFork() }
+                quorum.hurry(context)
             case .learned(let epoch): election.withdraw(below: epoch)
             case .otherRoom: if context.role == .joining { end(with: .refused(.otherRoom)) }
             case .refused(let refusal):
@@ -811,7 +815,12 @@ struct Coordinator: Sendable {
             others + (others.contains { $0.process == context.me } ? [] : [context.newMember])
         merges.cancel()
         context.statistics.attempts += 1
-        let proposal: Proposal = Proposal(.suspicion, members: members, force: force, context)
+        let proposal: Proposal = Proposal(
+            .suspicion,
+            members: members,
+            force: quorum.isForked ? .fork : force,
+            context
+        )
         perform(election.campaign(proposal, prefersQuorum: joiner.prefersQuorum(context), &context))
     }
 
@@ -844,7 +853,7 @@ struct Coordinator: Sendable {
         context.statistics.views += 1
         pipeline.didInstallView(&context)
         election.didInstallView()
-        quorum.recordQuorum(now: context.now)
+        quorum.didInstallView(now: context.now)
         joiner.didInstall(isMember: isMember)
         membership.didInstall(view, context)
         merges.cancel()

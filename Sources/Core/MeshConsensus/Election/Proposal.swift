@@ -7,6 +7,8 @@ struct Proposal: Sendable {
         case none
         /// A timeout lets this part go on as a branch.
         case survivor
+        /// Another primary history exists, so this one becomes a branch that can be merged.
+        case fork
         /// A person declares this part to be the room.
         case primary
     }
@@ -153,7 +155,9 @@ struct Proposal: Sendable {
         // The committed configuration comes first, and stays.
         if excess > 0 { required.removeSubrange(1...excess) }
         let isPrimary: Bool =
-            (members.contains(where: \.process.isDurable) || !required.contains(where: \.isDurable))
+            force != .fork
+            && (members.contains(where: \.process.isDurable)
+                || !required.contains(where: \.isDurable))
             && isMet(required, by: promises.tags, context)
         guard isPrimary || !needsMajority(context) else { return nil }
         if let fetched { context.log.replace(after: fetched.base.index, with: fetched.entries) }

@@ -8,8 +8,14 @@ struct QuorumWatch: Sendable {
     private var quorumAt: Instant
     /// When a suspended process starts a branch; `nil` if it never does.
     private var survivorAt: Instant?
+    /// Whether a later primary view lacks committed entries of this one, which must therefore give up being primary.
+    private(set) var isForked: Bool = false
 
     init(now: Instant) { quorumAt = now }
+
+    mutating func didInstallView(now: Instant) { (quorumAt, isForked) = (now, false) }
+
+    mutating func recordFork() { isForked = true }
 
     mutating func recordQuorum(now: Instant) { quorumAt = now }
 
@@ -49,7 +55,8 @@ struct QuorumWatch: Sendable {
             return context.role == .suspended && context.log.isMember ? .continueBranch : nil
         }
         if leadsQuorum, context.log.isViewCommitted { quorumAt = context.now }
-        let hasQuorum: Bool = context.log.isMember && context.now - quorumAt <= timeout(context)
+        let hasQuorum: Bool =
+            context.log.isMember && !isForked && context.now - quorumAt <= timeout(context)
         guard context.role == .suspended else {
             return hasQuorum || context.role == .joining ? nil : .suspend
         }

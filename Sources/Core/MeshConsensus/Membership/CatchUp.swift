@@ -9,7 +9,9 @@ struct CatchUp: Sendable {
     enum Action {
         case cancel
         /// The source lacks entries that may be committed here, so only a merge can unite the two.
-        case diverge
+        ///
+        /// `isFork` means that both histories were primary, which takes a disk that has lost writes.
+        case diverge(isFork: Bool)
         case redirect(to: ProcessID)
         case refused(JoinRefusal)
         /// What the source offers belongs to another room.
@@ -70,6 +72,7 @@ struct CatchUp: Sendable {
     /// Takes an offer; the log must keep the entries up to `protected`.
     mutating func receive(
         _ offer: Message.Offer,
+        header: MessageHeader,
         protected: Position,
         _ context: inout Context
     ) -> [Action] {
@@ -83,7 +86,9 @@ struct CatchUp: Sendable {
             guard genesis == context.log.genesis, phase == .asking else { return [] }
             progressAt = context.now
             let applied: UInt64 = context.log.replica.applied.index
-            if target == nil, index < max(applied, protected.index) { return [.diverge] }
+            if target == nil, index < max(applied, protected.index) {
+                return [.diverge(isFork: holdsAllCommitted(header, context))]
+            }
             if index >= applied, let start = context.log.chain.empty(at: index) {
                 return stage(start, base: nil, &context)
             }
@@ -169,7 +174,14 @@ struct CatchUp: Sendable {
 
     /// Keeps the local log: a forced source is merged later, and an outdated one has to catch up itself.
     private func decline(_ header: MessageHeader) -> Action {
-        header.flags & MessageHeader.forced != 0 ? .diverge : .cancel
+        header.flags & MessageHeader.forced != 0 ? .diverge(isFork: false) : .cancel
+    }
+
+    /// Returns whether a message's sender is in a later view of the one history that this process is in.
+    private func holdsAllCommitted(_ header: MessageHeader, _ context: Context) -> Bool {
+        context.log.policy.isMajority && header.flags & MessageHeader.forced == 0
+            && header.epoch > context.log.epoch
+            && context.view?.forced == false && context.log.replica.view?.forced == false
     }
 
     private mutating func ask(_ context: inout Context) {
@@ -312,7 +324,10 @@ struct CatchUp: Sendable {
         let applied: Position = context.log.replica.applied
         if context.role != .joining {
             guard replica.applied.index >= applied.index else {
-                return protected == .zero ? [] : [.diverge]
+                // A state of a later view is never shorter than a history that it continues.
+                let isFork: Bool =
+                    replica.applied.epoch > applied.epoch && holdsAllCommitted(header, context)
+                return isFork || protected != .zero ? [.diverge(isFork: isFork)] : []
             }
             // What is older than the lineage's record is older than any split that is still open.
             let isContinued: Bool =
@@ -320,7 +335,7 @@ struct CatchUp: Sendable {
                 ? history.covers(protected)
                 : applied == .zero || history.covers(applied)
                     || applied.epoch < replica.lineage.first?.epoch ?? .zero
-            guard isContinued else { return [.diverge] }
+            guard isContinued else { return [.diverge(isFork: holdsAllCommitted(header, context))] }
         }
         guard mayOverwriteLog(header, context) || history.covers(context.log.chain.headPosition)
         else { return [decline(header)] }

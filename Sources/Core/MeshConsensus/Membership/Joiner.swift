@@ -11,6 +11,7 @@ struct Joiner: Sendable {
     /// The processes to ask, the next one first.
     private var contacts: [ProcessID] = []
     private var nextAttempt: Instant
+    private var addedAt: Instant = .zero
     private var catchUp: CatchUp?
 
     init(now: Instant) { nextAttempt = now }
@@ -26,6 +27,13 @@ struct Joiner: Sendable {
     func knows(_ process: ProcessID) -> Bool { contacts.contains(process) }
 
     func isLearning(from process: ProcessID) -> Bool { catchUp?.source == process && target == nil }
+
+    /// Returns whether a contact was added or has sent part of its state just now.
+    ///
+    /// A campaign meanwhile could only succeed if the histories have forked, and would hide that.
+    func isRejoining(_ context: Context) -> Bool {
+        hasContacts && context.now - max(addedAt, lastChunk) < context.timeout(.rejoin)
+    }
 
     func prefersQuorum(_ context: Context) -> Bool {
         recovery?.prefersQuorum(lastChunk: lastChunk, context) ?? false
@@ -63,7 +71,7 @@ struct Joiner: Sendable {
     /// Makes a process the next to ask.
     mutating func add(_ process: ProcessID, now: Instant) {
         contacts = [process] + contacts.filter { $0 != process }.prefix(Self.contactLimit - 1)
-        nextAttempt = now
+        (nextAttempt, addedAt) = (now, now)
     }
 
     mutating func didConnect(_ process: ProcessID, now: Instant) {
@@ -132,7 +140,10 @@ struct Joiner: Sendable {
         let protected: Position = recovery?.protected ?? .zero
         switch message {
         case .offer(let offer):
-            return handle(catchUp?.receive(offer, protected: protected, &context), &context)
+            return handle(
+                catchUp?.receive(offer, header: header, protected: protected, &context),
+                &context
+            )
         case .entries(let batch):
             return handle(catchUp?.receive(batch, header: header, &context), &context)
         case .chunk(let chunk) where catchUp?.lacks(chunk) == true:

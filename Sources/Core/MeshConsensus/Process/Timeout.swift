@@ -118,6 +118,8 @@ struct Timeout: Sendable {
     // MARK: Joining and leaving
 
     static let joinRetry: Duration = .milliseconds(200)
+    /// How long a process that has heard of a later primary view learns from it before it campaigns.
+    static let rejoin: Timeout = Timeout(200, slack: 4)
     static let redirectRetry: Duration = .milliseconds(100)
     /// How long a catch-up may stall: before the first offer, later, and into a promised view.
     static let offer: Timeout = Timeout(600, slack: 6)
