@@ -25,6 +25,8 @@ package final class WriteMark: Sendable {
 
     /// The nanoseconds by which the change time may pass the stored one; spares most writes a second one.
     private static let tolerance: Int64 = 100_000_000
+    /// The same when reading; after a power cut, the stored time may also lack the last unsynced writes.
+    private static let readTolerance: Int64 = 250_000_000
 
     package let path: String
     private let state: Mutex<State> = Mutex(State())
@@ -42,7 +44,7 @@ package final class WriteMark: Sendable {
                 bytes == Self.encode(count, stamp: Int64(bitPattern: word))
             else { return .damaged }
             let age: Int64 = try file.status().changed_nanoseconds &- Int64(bitPattern: word)
-            return age > Self.tolerance ? .copied : .count(count)
+            return age > Self.readTolerance ? .copied : .count(count)
         } catch {
             return error.code == FileError.Code.noEntry ? .missing : .damaged
         }
