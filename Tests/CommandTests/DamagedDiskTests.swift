@@ -130,8 +130,9 @@ struct DamagedDiskTests {
             mkdir -p state; mount -t tmpfs -o size=2m,mode=700 none state; trap "huddle down" EXIT
             \(Self.up) --room den; huddle values set topic tea; huddle down
             head -c 3M /dev/zero >state/filler || true
-            \(Self.up); huddle values get topic --local; rm state/filler
+            \(Self.up); rm state/filler
             until huddle values set other milk; do [ $SECONDS -lt 60 ]; sleep 0.05; done
+            huddle values get topic
             """
         let output = try home.shell("unshare -rm bash -ec '\(script)'")
         #expect(output.contains("cannot be stored") && output.contains("\ntea\n"), "\(output)")
@@ -142,7 +143,7 @@ struct DamagedDiskTests {
         let room = try Household(["ada", "bob"])
         try room[0].shell(
             """
-            clang -shared -fPIC -o stall.so -xc - <<'END'
+            cc -shared -fPIC -o stall.so -xc - <<'END'
             #include <stdlib.h>
             #include <sys/syscall.h>
             #include <unistd.h>
