@@ -15,7 +15,7 @@ struct FailureDetector: Sendable {
     private(set) var refusedAt: Instant?
     private var nextProbe: Instant
     private var lastVouched: Instant
-    private var lastBulk: Instant?
+    private var queuedUntil: Instant = .distantPast
     private var factor: Double = 1
     private var raisedAt: Instant
     private var evictedAt: Instant?
@@ -36,13 +36,15 @@ struct FailureDetector: Sendable {
 
     func isVouchedFor(since instant: Instant) -> Bool { lastVouched > instant }
 
-    mutating func recordBulk(now: Instant) { lastBulk = now }
+    mutating func recordBulk(now: Instant) { queuedUntil = now + Timeout.bulkLifetime }
+
+    func isQueued(now: Instant) -> Bool { now < queuedUntil }
 
     /// The silence to tolerate in addition while data arrives, because a heartbeat may be queued behind it.
     ///
     /// A burst can fill a slow link's queue before any round trip shows it. A crash ends the data too.
     func queueAllowance(now: Instant) -> Duration {
-        lastBulk.map { now - $0 < Timeout.bulkLifetime } == true ? Timeout.bulkAllowance : .zero
+        isQueued(now: now) ? Timeout.bulkAllowance : .zero
     }
 
     /// Starts watching the process in a new view.

@@ -15,12 +15,8 @@ struct RoundTripTimer: Sendable {
     /// What a timer adds for each round trip that it waits for; zero on a LAN.
     ///
     /// It follows the transport alone, which measures every link regularly.
-    var slack: Duration {
-        max(
-            min(.nanoseconds(ofTransport), Timeout.longestRoundTrip) - Timeout.coveredRoundTrip,
-            .zero
-        )
-    }
+    var slack: Duration { .nanoseconds(slackNanoseconds) }
+    private(set) var slackNanoseconds: Int64 = 0
 
     /// Records the time between a consensus message and its response.
     mutating func record(_ roundTrip: Duration) {
@@ -33,5 +29,7 @@ struct RoundTripTimer: Sendable {
     /// Records the transport's timeout, which is known also for processes outside the view.
     mutating func record(transportTimeout: Duration) {
         ofTransport = transportTimeout.wholeNanoseconds
+        let capped: Duration = min(transportTimeout, Timeout.longestRoundTrip)
+        slackNanoseconds = max(0, (capped - Timeout.coveredRoundTrip).wholeNanoseconds)
     }
 }

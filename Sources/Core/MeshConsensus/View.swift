@@ -171,7 +171,7 @@ package struct View: Hashable, Sendable {
 
     /// Whether the process is listed.
     package func contains(_ process: ProcessID) -> Bool {
-        members.contains { $0.process == process }
+        member(tag: process.tag)?.process == process
     }
 
     /// The member that signs commands as `origin`.

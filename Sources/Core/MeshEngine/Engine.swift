@@ -64,6 +64,8 @@ package struct Engine: ~Copyable {
     var observer = RoomObserver(seen: .empty)
     /// The nodes with a live pair, sorted by identity.
     var links: [Link] = []
+    /// The arrival of the newest packet that consensus was told of.
+    private var newestHeard: Instant = .distantPast
     /// What the driver has to pass on; it has no limit, so take all after each poll.
     package let events: EngineEvents = EngineEvents()
     private var consensusOutput = ConsensusOutput()
@@ -205,16 +207,19 @@ package struct Engine: ~Copyable {
     ///
     /// It must know before its timers run, and before it takes a message that asks whom it hears.
     mutating func tellHeard() {
-        for index in links.indices {
-            guard let heard = endpoint.lastHeard(of: links[index].process.nodeID),
-                heard > links[index].heard
-            else { continue }
-            links[index].heard = heard
-            let peer: ProcessID = links[index].process
-            let bytes: UInt64 = endpoint.bytesReceived(from: peer.nodeID)
-            let isBulk: Bool = bytes &- exchange(&links[index].heardBytes, with: bytes) >= 1000
-            let timeout: Duration? = endpoint.roundTripTimeout(to: peer.nodeID)
-            consensus?.heard(peer, timeout: timeout, isBulk: isBulk, now: heard)
+        endpoint.forEachPeer(heardSince: newestHeard) { peer in
+            let index: Int = links.partitionPoint { !($0.process.nodeID < peer.nodeID) }
+            guard index < links.count, links[index].process.nodeID == peer.nodeID,
+                peer.lastHeard > links[index].heard
+            else { return }
+            (links[index].heard, newestHeard) = (peer.lastHeard, max(newestHeard, peer.lastHeard))
+            let bytes: UInt64 = peer.bytes &- exchange(&links[index].heardBytes, with: peer.bytes)
+            consensus?.heard(
+                links[index].process,
+                timeout: peer.timeout,
+                isBulk: bytes >= 1000,
+                now: peer.lastHeard
+            )
         }
     }
 

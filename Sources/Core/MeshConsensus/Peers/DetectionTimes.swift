@@ -20,7 +20,7 @@ struct DetectionTimes {
         let count: Int = context.view?.members.count ?? 1
         heartbeat = count <= 16 ? shortest : shortest * (count <= 32 ? 2 : 4)
         let isSuccessor: Bool =
-            count > 16 && context.view?.fastSuccessors.contains(context.me.tag) == true
+            count > 16 && context.view?.isFastSuccessor(context.me.tag) == true
         expected = isSuccessor ? shortest : heartbeat
         base =
             count <= 2
@@ -35,8 +35,8 @@ struct DetectionTimes {
 
     /// The silence after which the most distant peer is suspected.
     var longest: Duration {
-        scaled(by: 1) + peers.largestSlack * 2
-            + peers.all.reduce(.zero) { max($0, $1.detector.queueAllowance(now: now)) }
+        let isQueued: Bool = peers.all.indices.contains { peers.all[$0].detector.isQueued(now: now) }
+        return scaled(by: 1) + peers.largestSlack * 2 + (isQueued ? Timeout.bulkAllowance : .zero)
     }
 
     /// The silence of its leader during which a follower refuses to vote for others.
@@ -68,6 +68,8 @@ struct DetectionTimes {
 }
 
 extension View {
-    /// The first three successors, which get every heartbeat however large the view is.
-    var fastSuccessors: [UInt64] { Array(tags.prefix(4).filter { $0 != epoch.proposer }.prefix(3)) }
+    /// Returns whether a member is one of the first three successors, which get every heartbeat.
+    func isFastSuccessor(_ tag: UInt64) -> Bool {
+        tags.lazy.filter { $0 != epoch.proposer }.prefix(3).contains(tag)
+    }
 }

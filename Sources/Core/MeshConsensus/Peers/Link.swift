@@ -27,9 +27,14 @@ struct Link: Sendable {
 
     /// The slack of the path and the disk, or zero once the process is silent for longer than they explain.
     func slack(now: Instant) -> Duration {
-        let slack: Duration = timer.slack + diskDelay
-        return slack > .zero && now - lastHeard < Timeout.slackLifetime.duration(slack: slack)
-            ? slack : .zero
+        .nanoseconds(slackNanoseconds(now: now))
+    }
+
+    /// The same as a number, which is much cheaper to compare across all links.
+    func slackNanoseconds(now: Instant) -> Int64 {
+        let slack: Int64 = timer.slackNanoseconds + diskDelay.wholeNanoseconds
+        let silence: Int64 = now.nanoseconds &- lastHeard.nanoseconds
+        return silence < Timeout.slackLifetime.nanoseconds(slack: slack) ? slack : 0
     }
 
     /// The slack for messages that wait for no disk.

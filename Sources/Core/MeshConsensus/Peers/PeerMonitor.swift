@@ -24,7 +24,7 @@ struct PeerMonitor: Sendable {
         let times: DetectionTimes = context.detection
         let tick: Timeout = isWaiting ? .promisedTick : .silentTick
         var next: Instant = .distantFuture
-        for tag in context.view?.tags ?? [] where isWatched(tag, context) {
+        for tag in watched(context) {
             guard let link = context.peers[tag] else { continue }
             let late: Instant = link.detector.lastResponse + times.probing(link)
             let isLate: Bool = late <= context.now || link.detector.refusedAt != nil
@@ -64,7 +64,7 @@ struct PeerMonitor: Sendable {
             )
             context.send(.probeFailure(failure), to: first.requester)
         }
-        for tag in context.view?.tags ?? [] where isWatched(tag, context) {
+        for tag in watched(context) {
             guard let link = context.peers[tag] else { continue }
             let isShaky: Bool = context.now - link.detector.lastResponse > Timeout.shaky
             guard isShaky != link.isShaky else { continue }
@@ -77,8 +77,10 @@ struct PeerMonitor: Sendable {
     mutating func probeRandomMember(_ context: inout Context) {
         guard context.now >= nextRandomProbe, let view = context.view else { return }
         nextRandomProbe = context.now + context.random.duration(in: Timeout.randomProbe)
-        let others: [Member] = view.members.filter { $0.process.tag != context.me.tag }
-        guard let process = others.randomElement(using: &context.random)?.process else { return }
+        let own: Int? = view.rank(of: context.me.tag)
+        let others: Range<Int> = 0..<view.members.count - (own == nil ? 0 : 1)
+        guard let index = others.randomElement(using: &context.random) else { return }
+        let process: ProcessID = view.members[index < own ?? .max ? index : index + 1].process
         if let path = context.peers[process.tag]?.path, !path.hasHelper,
             context.now - path.heardAt < Timeout.knownLink
         {
@@ -156,7 +158,10 @@ struct PeerMonitor: Sendable {
         return false
     }
 
-    private func isWatched(_ tag: UInt64, _ context: Context) -> Bool {
-        tag != context.me.tag && (context.isLeading || tag == context.log.epoch.proposer)
+    /// Returns the tags of the watched members; a leader's own is among them, and has no link.
+    private func watched(_ context: Context) -> ArraySlice<UInt64> {
+        guard let view = context.view else { return [] }
+        guard !context.isLeading else { return view.tags[...] }
+        return view.rank(of: view.epoch.proposer).map { view.tags[$0...$0] } ?? []
     }
 }

@@ -94,7 +94,8 @@ struct PeerTable: Sendable {
     mutating func hurryBeacons(now: Instant) { links.updateAll { $1.beacon.hurry(now: now) } }
 
     mutating func refresh(diskDelay: Duration, now: Instant) {
-        largestSlack = all.reduce(diskDelay) { max($0, $1.slack(now: now)) }
+        let slack: Int64 = all.indices.reduce(0) { max($0, all[$1].slackNanoseconds(now: now)) }
+        largestSlack = max(diskDelay, .nanoseconds(slack))
         if health > 0, now - healthAt >= Timeout.period { (health, healthAt) = (health - 1, now) }
     }
 

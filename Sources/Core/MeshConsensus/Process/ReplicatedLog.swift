@@ -20,8 +20,9 @@ struct ReplicatedLog: Sendable {
     /// The states at the start of views that lost members, oldest first; merges start from them.
     private(set) var checkpoints: [Replica] = []
     /// The newest view in the log, and when this process installed one.
-    private(set) var view: View?
+    private(set) var view: View? { didSet { isMember = view?.contains(owner) ?? false } }
     private(set) var viewSince: Instant
+    private(set) var isMember: Bool = false
     /// The state of a lost branch, shown until the next view commits so that positions never fall.
     private var displayed: Replica?
     /// Whether this process continued a room of which it had only the keys.
@@ -51,7 +52,6 @@ struct ReplicatedLog: Sendable {
 
     var head: UInt64 { chain.head }
     var epoch: Epoch { view?.epoch ?? .zero }
-    var isMember: Bool { view?.contains(owner) ?? false }
     /// Whether nothing above the view was promised, so that its entries may be acknowledged.
     var isActive: Bool { view?.epoch == promised }
     var isViewCommitted: Bool { view.map { commit >= $0.start.index } ?? false }

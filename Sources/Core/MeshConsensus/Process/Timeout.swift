@@ -5,17 +5,19 @@ import MeshWire
 /// A `Timeout` is its length on a LAN plus a multiple of the *slack*: the time by which a link's round
 /// trip and its peer's disk exceed those of a LAN. The constants of type `Duration` do not scale.
 struct Timeout: Sendable {
-    private let base: Duration
-    private let multiplier: Int
-    private let divisor: Int
+    private let base: Int64
+    private let multiplier: Int64
+    private let divisor: Int64
 
-    private init(_ milliseconds: Int, slack multiplier: Int = 1, over divisor: Int = 1) {
-        (base, self.multiplier, self.divisor) = (.milliseconds(milliseconds), multiplier, divisor)
+    private init(_ milliseconds: Int64, slack multiplier: Int64 = 1, over divisor: Int64 = 1) {
+        (base, self.multiplier, self.divisor) = (milliseconds * 1_000_000, multiplier, divisor)
     }
 
     func duration(slack: Duration) -> Duration {
-        slack == .zero ? base : base + slack * multiplier / divisor
+        .nanoseconds(nanoseconds(slack: slack.wholeNanoseconds))
     }
+
+    func nanoseconds(slack: Int64) -> Int64 { base + slack * multiplier / divisor }
 
     // MARK: Timers
 

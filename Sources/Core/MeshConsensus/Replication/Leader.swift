@@ -183,8 +183,7 @@ struct Leader: Sendable {
             sentAt: UInt64(bitPattern: context.now.nanoseconds),
             echoed: 0
         )
-        let targets: [UInt64]? = toAll ? nil : view.fastSuccessors
-        followers.updateAll { if targets?.contains($0) ?? true { $1.send(heartbeat, &context) } }
+        followers.updateAll { if toAll || view.isFastSuccessor($0) { $1.send(heartbeat, &context) } }
     }
 
     private mutating func checkQuorum(_ context: Context) {

@@ -358,8 +358,15 @@ package struct Endpoint: ~Copyable {
     package func datagramBytes(to peer: NodeID) -> Int? {
         table.connected(peer)?.connection.datagramBytes
     }
-    package func bytesReceived(from peer: NodeID) -> UInt64 {
-        table.connected(peer)?.connection.received.bytes ?? 0
+
+    /// Visits the connected peers whose last packet arrived at or after `start`, in order of identity.
+    package func forEachPeer(heardSince start: Instant, _ body: (PeerTraffic) -> Void) {
+        let list: [Peer] = table.all
+        let peers: Span<Peer> = list.span
+        for index in peers.indices
+        where peers[index].lastHeard >= start && peers[index].isConnected {
+            body(PeerTraffic(peers[index]))
+        }
     }
 
     /// The kind of a process that has proved itself, even if it is not connected yet.
@@ -371,10 +378,7 @@ package struct Endpoint: ~Copyable {
     ///
     /// It is capped by the latest sample, so that it falls as soon as a delay ends.
     package func roundTripTimeout(to peer: NodeID) -> Duration? {
-        guard let estimate = table.connected(peer)?.connection.recovery.roundTrip,
-            estimate.hasSample
-        else { return nil }
-        return min(estimate.smoothed + estimate.variation * 4, estimate.latest * 4).duration
+        table.connected(peer).flatMap { PeerTraffic($0).timeout }
     }
 
     // MARK: Lanes

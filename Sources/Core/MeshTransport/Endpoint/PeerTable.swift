@@ -238,9 +238,10 @@ final class PeerTable {
     }
 
     private func limitMemory(now: Instant) {
-        nextMemoryCheck = now + .milliseconds(10)
-        let mayGrow: Bool =
-            all.reduce(0) { $0 &+ $1.connection.lanes.receiver.heldBytes } < Self.memoryLimit
+        let held: UInt64 = all.reduce(0) { $0 &+ $1.connection.lanes.receiver.heldBytes }
+        let mayGrow: Bool = held < Self.memoryLimit
+        // The check visits every peer, so it is rare while the limit is far away.
+        nextMemoryCheck = now + .milliseconds(held < Self.memoryLimit / 8 ? 100 : 10)
         for peer in all where peer.connection.lanes.receiver.windowsMayGrow != mayGrow {
             peer.wake().lanes.receiver.windowsMayGrow = mayGrow
         }
