@@ -21,7 +21,7 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
             seed: scenario.seed,
             policy: scenario.policy,
             now: now,
-            identity: scenario.clones[life.node],
+            identity: cluster.identity(life.node),
             // Who is named first is the fittest, so that a story knows its successors.
             ability: scenario.abilities[life.node] ?? UInt8(clamping: 200 - life.node)
         )

@@ -18,16 +18,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
     private var started: Set<SessionID> = []
 
     override func makeProcess(_ life: Life, now: Instant) -> EngineProcess {
-        let node = world.nodes[life.node]
-        var identity = life
-        if let other = scenario.clones[life.node] { identity.node = other }
-        return EngineProcess(
-            life: identity,
-            seed: scenario.seed,
-            port: node.address.port,
-            clock: node.clock,
-            now: now
-        )
+        cluster.makeEngine(life, seed: scenario.seed, isOpen: true, now: now)
     }
 
     override func issue(

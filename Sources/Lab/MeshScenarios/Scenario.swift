@@ -36,6 +36,8 @@ package struct Scenario: Sendable {
     var abilities: [Int: UInt8] = [:]
     /// What the links do at the beginning, in the order written.
     var links: [LinkRule] = []
+    /// The nodes that have disks.
+    var disks: [Int] = []
     /// Whether messages are forged, so that the newest are kept.
     var forges = false
     var body: [Statement] = []
@@ -111,15 +113,8 @@ extension Scenario {
         case cut([[Int]])
         /// Directions in which nothing passes; added to those cut before.
         case cutLinks([Link])
-        /// Ends every cut.
-        case heal
-        case link(LinkRule)
-        case crash([Int], Trigger?)
-        case restart([Int])
-        case pause([Int], Duration, Trigger?)
-        /// The node receives at a new address from now on, and nobody at the old one.
-        case move(Int)
-        case clock(Int, jump: Duration)
+        /// Faults that seeds and scripts have too: now, or each when its node sends a message.
+        case faults([FaultAction], Trigger? = nil)
         /// Messages of these types vanish, on this link or on all.
         case drop([MessageType], LinkPattern)
         /// Messages of these types wait for a `release`.
@@ -148,6 +143,15 @@ extension Scenario {
     struct LinkRule: Sendable {
         var pattern: LinkPattern
         var conditions: LinkConditions
+
+        /// Returns the faults that give the rule's links their conditions.
+        func faults(among nodes: Range<Int>) -> [FaultAction] {
+            guard pattern != LinkPattern() else { return [.conditions(conditions)] }
+            return nodes.flatMap { from in
+                nodes.filter { $0 != from && pattern.matches(from, $0) }
+                    .map { .link(from: from, to: $0, conditions) }
+            }
+        }
     }
 
     /// Waits for a node to send a message of this type.

@@ -1,3 +1,4 @@
+import MeshSimulator
 import MeshWire
 
 /// Adds up what a scenario asks for, with its loops multiplied out, and refuses too much.
@@ -51,10 +52,10 @@ struct ScenarioBudget {
                 bytes += text.utf8.count * min(count, Self.maximumSteps)
             default: break
             }
-        case .network(.clock(_, let jump)): jumps += jump * count
-        case .network(.restart(let nodes)):
-            for node in nodes { restarts[node] += iterations }
-            count *= nodes.count
+        case .network(.faults(let faults, _)):
+            for case .jump(_, let jump) in faults { jumps += jump * count }
+            for case .restart(let node) in faults { restarts[node] += iterations }
+            if case .restart? = faults.first { count *= faults.count }
         case .repeated(let rounds, _, let body): if body.isEmpty { count *= rounds }
         case .at, .network, .expect, .never: break
         }

@@ -17,7 +17,7 @@ struct ScenarioGate {
     struct Armed {
         var node: Int
         var trigger: Scenario.Trigger
-        var action: Scenario.NetworkAction
+        var action: FaultAction
         /// Its number in the ledger.
         var fault: Int
     }
@@ -79,8 +79,7 @@ extension ScenarioRun {
 
     // MARK: - Machines and links
 
-    /// Applies a fault; `fault` is the ledger's number for it if a trigger has fired.
-    func perform(_ action: Scenario.NetworkAction, fault: Int? = nil) throws(ScenarioFailure) {
+    func perform(_ action: Scenario.NetworkAction) throws(ScenarioFailure) {
         switch action {
         case .cut(let groups):
             world.faults.partition = .init(groups: groups, cuts: world.faults.partition.cuts)
@@ -91,32 +90,8 @@ extension ScenarioRun {
                 groups: old.groups,
                 cuts: old.cuts + cuts.filter { !old.cuts.contains($0) }
             )
-        case .heal: world.faults.partition = Partition()
-        case .link(let rule): apply(rule)
-        case .crash(let nodes, nil):
-            let fault: Int = fault ?? expectFault(otherwise: "there was no running node to crash")
-            for index in nodes where world.nodes[index].process != nil {
-                ledger.recordHit(of: fault)
-                crash(index)
-            }
-        case .pause(let nodes, let time, nil):
-            let fault: Int = fault ?? expectFault(otherwise: "there was no running node to pause")
-            for index in nodes
-            where world.nodes[index].process != nil && !world.nodes[index].isPaused {
-                ledger.recordHit(of: fault)
-                world.pause(index, for: time)
-            }
-        case .crash(let nodes, let trigger?):
-            try arm(trigger, nodes) { .crash([$0], nil) }
-        case .pause(let nodes, let time, let trigger?):
-            try arm(trigger, nodes) { .pause([$0], time, nil) }
-        case .restart(let nodes):
-            for index in nodes {
-                if world.nodes[index].process != nil { crash(index) }
-                try start(index)
-            }
-        case .move(let index): try take(world.move(index))
-        case .clock(let index, let jump): world.nodes[index].clock.offset += jump
+        case .faults(let faults, nil): for fault in faults { try apply(fault) }
+        case .faults(let faults, let trigger?): try arm(trigger, faults)
         case .drop(let types, let pattern): try addRule(types, pattern, isHold: false)
         case .hold(let types, let pattern): try addRule(types, pattern, isHold: true)
         case .release:
@@ -128,23 +103,30 @@ extension ScenarioRun {
         }
     }
 
-    func apply(_ rule: Scenario.LinkRule) {
-        let pattern = rule.pattern
-        if pattern.from == nil, pattern.to == nil { return world.faults.setAll(rule.conditions) }
-        for from in scenario.nodes.indices {
-            for to in scenario.nodes.indices where from != to && pattern.matches(from, to) {
-                world.faults.set(rule.conditions, from: from, to: to)
-            }
+    /// Applies a fault; `number` is the ledger's for it if a trigger has fired.
+    func apply(_ fault: FaultAction, number: Int? = nil) throws(ScenarioFailure) {
+        if let (index, verb) = fault.victim {
+            let number: Int =
+                number ?? expectFault(otherwise: "there was no running node to \(verb)")
+            let node: SimulatedNode<Process> = world.nodes[index]
+            guard node.process != nil, fault == .crash(index) || !node.isPaused else { return }
+            ledger.recordHit(of: number)
+        }
+        switch cluster.apply(fault) {
+        case nil: break
+        case .step(let step): try take(step)
+        case .crash(let index): crash(index)
+        case .restart(let index):
+            if world.nodes[index].process != nil { crash(index) }
+            try start(index)
+        case .leave, .remove: preconditionFailure("in a scenario, these are commands with answers")
         }
     }
 
-    private func arm(
-        _ trigger: Scenario.Trigger,
-        _ nodes: [Int],
-        _ action: (Int) -> Scenario.NetworkAction
-    ) throws(ScenarioFailure) {
+    private func arm(_ trigger: Scenario.Trigger, _ faults: [FaultAction]) throws(ScenarioFailure) {
         try requireMessages()
-        for index in nodes {
+        for action in faults {
+            guard let index = action.victim?.node else { continue }
             let receiver: String = trigger.to.map { " to \(scenario.nodes[$0])" } ?? ""
             let fault: Int = ledger.expectFault(
                 statement,
@@ -152,9 +134,7 @@ extension ScenarioRun {
                 otherwise: "the fault never happened, because \(scenario.nodes[index]) sent no "
                     + "\(trigger.type.name)\(receiver) after \(Self.text(world.time))"
             )
-            gate.armed.append(
-                .init(node: index, trigger: trigger, action: action(index), fault: fault)
-            )
+            gate.armed.append(.init(node: index, trigger: trigger, action: action, fault: fault))
         }
     }
 
@@ -194,5 +174,16 @@ extension ScenarioRun {
         }
         let bytes = ConsensusProcess.forged(original, forgery, receiver: receiver)
         world.inject(bytes, from: forgery.link.from, to: forgery.link.to)
+    }
+}
+
+extension FaultAction {
+    /// The node whose process must be running for the fault to count, and what happens to it.
+    fileprivate var victim: (node: Int, verb: String)? {
+        switch self {
+        case .crash(let node): (node, "crash")
+        case .pause(let node, _): (node, "pause")
+        default: nil
+        }
     }
 }

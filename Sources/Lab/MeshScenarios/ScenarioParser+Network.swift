@@ -1,4 +1,5 @@
 import MeshFaults
+import MeshSimulator
 import MeshWire
 
 // What happens to machines and links.
@@ -10,21 +11,25 @@ extension ScenarioParser {
         _ words: inout ScenarioWords
     ) throws(ScenarioSyntaxError) -> Scenario.NetworkAction? {
         if words.take("cut") { return try cut(&words) }
-        if words.take("heal") { return .heal }
-        if words.take("link") { return .link(try linkRule(&words)) }
-        if words.take("crash") { return .crash(try nodes(&words), try trigger(&words)) }
-        if words.take("restart") { return .restart(try nodes(&words)) }
+        if words.take("heal") { return .faults([.heal]) }
+        if words.take("link") {
+            return .faults(try linkRule(&words).faults(among: scenario.nodes.indices))
+        }
+        if words.take("crash") {
+            return .faults(try nodes(&words).map(FaultAction.crash), try trigger(&words))
+        }
+        if words.take("restart") { return .faults(try nodes(&words).map(FaultAction.restart)) }
         if words.take("pause") {
             let nodes = try nodes(&words)
             guard words.take("for") else { throw words.expected("`for TIME`") }
             let time = try words.time()
-            return .pause(nodes, time, try trigger(&words))
+            return .faults(nodes.map { .pause($0, for: time) }, try trigger(&words))
         }
-        if words.take("move") { return .move(try node(&words)) }
+        if words.take("move") { return .faults([.move(try node(&words))]) }
         if words.take("clock") {
             let node = try node(&words)
             guard words.take("jump") else { throw words.expected("`jump TIME`") }
-            return .clock(node, jump: try words.time())
+            return .faults([.jump(node, try words.time())])
         }
         if words.take("drop") {
             let types = try types(&words)

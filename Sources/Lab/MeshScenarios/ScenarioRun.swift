@@ -29,10 +29,13 @@ class ScenarioRun<Process: ScenarioProcess> {
     }
 
     let scenario: Scenario
+    let cluster: SimulatedCluster<Process>
     let world: World<Process>
     var gate = ScenarioGate()
     /// The names of processes by their tags.
     var names: [UInt64: String] = [:]
+    /// The processes that have run, by their names.
+    private(set) var processes: [String: ProcessID] = [:]
     var history: ScenarioHistory
     var ledger: ScenarioLedger = ScenarioLedger()
     var bans: [ScenarioBan]
@@ -57,7 +60,6 @@ class ScenarioRun<Process: ScenarioProcess> {
     private var owners: [UInt64: Life] = [:]
     /// When the ranges of bans begin and end, the earliest last.
     private var samplingTimes: [Instant]
-    private var checkers = ConsensusCheckers()
     private var lastRequest: UInt64 = 0
     /// Which time the innermost `repeat` runs its body, from 1.
     private(set) var round = 0
@@ -70,7 +72,13 @@ class ScenarioRun<Process: ScenarioProcess> {
 
     init(_ scenario: Scenario, observer: ((TraceEvent) -> Void)?) {
         self.scenario = scenario
-        world = World(seed: scenario.seed)
+        cluster = SimulatedCluster(
+            seed: scenario.seed,
+            clocks: scenario.nodes.indices.map { scenario.clocks[$0] ?? VirtualClock() },
+            disks: scenario.disks,
+            clones: scenario.clones
+        )
+        world = cluster.world
         history = ScenarioHistory(nodes: scenario.nodes.count)
         let bans: [ScenarioBan] = ScenarioBan.all(in: scenario.body)
         self.bans = bans
@@ -136,10 +144,8 @@ class ScenarioRun<Process: ScenarioProcess> {
     private func begin() throws(ScenarioFailure) {
         gate.keepsNewest = scenario.forges
         world.gate = { [unowned self] bytes, from, to in permits(bytes, from: from, to: to) }
-        for rule in scenario.links { apply(rule) }
-        for index in scenario.nodes.indices {
-            _ = world.addNode(clock: scenario.clocks[index] ?? VirtualClock())
-        }
+        try perform(.faults(scenario.links.flatMap { $0.faults(among: scenario.nodes.indices) }))
+        for _ in scenario.nodes { cluster.addNode() }
         for index in scenario.nodes.indices where !scenario.down.contains(index) {
             try start(index)
         }
@@ -325,7 +331,7 @@ class ScenarioRun<Process: ScenarioProcess> {
         try checkBans(after: index)
         guard let fired = gate.fired else { return }
         gate.fired = nil
-        try perform(fired.action, fault: fired.fault)
+        try apply(fired.action, number: fired.fault)
         try checkBans()
     }
 
@@ -348,10 +354,7 @@ class ScenarioRun<Process: ScenarioProcess> {
         guard let seen = process.observation(of: life, hashingState: isNew) else { return }
         do {
             try Bounds().check(life, spins: world.nodes[life.node].spins)
-            try checkers.check(seen)
-            if let epoch = seen.misacknowledged {
-                try Acknowledgments().check(epoch, promised: seen.promised, by: life)
-            }
+            try cluster.check(seen)
         } catch {
             throw failure("\(error)")
         }
@@ -374,12 +377,13 @@ class ScenarioRun<Process: ScenarioProcess> {
     // MARK: - Lives
 
     func start(_ index: Int) throws(ScenarioFailure) {
-        let node = world.nodes[index]
-        let life = Life(node: index, incarnation: node.incarnation + 1)
-        let process = makeProcess(life, now: node.clock.local(world.time))
-        names[process.process.tag] = name(life)
         presence[index] = .outside
-        try take(world.start(process, on: index))
+        let step: Step = cluster.start(index) { life, now in
+            let process: Process = makeProcess(life, now: now)
+            (names[process.process.tag], processes[name(life)]) = (name(life), process.process)
+            return process
+        }
+        try take(step)
     }
 
     func crash(_ index: Int) {
@@ -391,9 +395,7 @@ class ScenarioRun<Process: ScenarioProcess> {
         world.crash(index)
     }
 
-    func life(_ index: Int) -> Life {
-        Life(node: index, incarnation: world.nodes[index].incarnation)
-    }
+    func life(_ index: Int) -> Life { cluster.life(index) }
 
     /// `B`, or `B#2` for its second process.
     func name(_ life: Life) -> String {

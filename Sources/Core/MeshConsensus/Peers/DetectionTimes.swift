@@ -35,7 +35,9 @@ struct DetectionTimes {
 
     /// The silence after which the most distant peer is suspected.
     var longest: Duration {
-        let isQueued: Bool = peers.all.indices.contains { peers.all[$0].detector.isQueued(now: now) }
+        let isQueued: Bool = peers.all.indices.contains {
+            peers.all[$0].detector.isQueued(now: now)
+        }
         return scaled(by: 1) + peers.largestSlack * 2 + (isQueued ? Timeout.bulkAllowance : .zero)
     }
 

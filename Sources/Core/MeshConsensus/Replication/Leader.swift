@@ -183,7 +183,9 @@ struct Leader: Sendable {
             sentAt: UInt64(bitPattern: context.now.nanoseconds),
             echoed: 0
         )
-        followers.updateAll { if toAll || view.isFastSuccessor($0) { $1.send(heartbeat, &context) } }
+        followers.updateAll {
+            if toAll || view.isFastSuccessor($0) { $1.send(heartbeat, &context) }
+        }
     }
 
     private mutating func checkQuorum(_ context: Context) {

@@ -62,7 +62,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             planted: options.planted,
             policy: policy,
             now: now,
-            identity: identity(life.node)
+            identity: cluster.identity(life.node)
         )
         lives[Origin(process.process)] = life
         return process
@@ -97,12 +97,6 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
         over.insert(life)
         // order: a filter keeps none
         pending = pending.filter { $0.value.life != life }
-    }
-
-    override func see(_ seen: Observation) throws(Violation) {
-        if let epoch = seen.misacknowledged {
-            try Acknowledgments().check(epoch, promised: seen.promised, by: seen.life)
-        }
     }
 
     override func unfinished() -> String? {

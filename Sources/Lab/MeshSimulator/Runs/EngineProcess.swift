@@ -30,32 +30,15 @@ package final class EngineProcess: MeshProcess {
     private static let unixOrigin: Int64 = 1_800_000_000
 
     /// The engine of `life`; its identity is that of the node, whatever the incarnation.
-    package convenience init(
-        life: Life,
-        seed: UInt64,
-        port: UInt16,
-        clock: VirtualClock,
-        now: Instant
-    ) {
-        self.init(
-            life: life,
-            seed: seed,
-            port: port,
-            clock: clock,
-            disk: nil,
-            isOpen: true,
-            now: now
-        )
-    }
-
+    ///
     /// `isOpen` says whether the secret of a room that it creates admits any key.
-    init(
+    package init(
         life: Life,
         seed: UInt64,
         port: UInt16,
         clock: VirtualClock,
-        disk: SimulatedDisk?,
-        isOpen: Bool,
+        disk: SimulatedDisk? = nil,
+        isOpen: Bool = true,
         now: Instant
     ) {
         self.disk = disk

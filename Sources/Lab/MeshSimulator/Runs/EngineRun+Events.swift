@@ -106,7 +106,7 @@ extension EngineRun {
         guard let view = world.nodes[life.node].process?.view, view.isDurable,
             view.epoch == position.epoch
         else { return }
-        let count: Int = disks.values.count { $0.highestIndex >= position.index }
+        let count: Int = cluster.diskCount(holding: position.index)
         guard count * 2 <= view.voters.count else { return }
         throw Violation(
             Holders.invariant,

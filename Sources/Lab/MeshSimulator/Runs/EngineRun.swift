@@ -63,16 +63,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     override class var layer: SimulatedLayer { .engine }
 
     override func makeProcess(_ life: Life, now: Instant) -> EngineProcess {
-        let node = world.nodes[life.node]
-        let process = EngineProcess(
-            life: life,
-            seed: options.seed,
-            port: node.address.port,
-            clock: node.clock,
-            disk: disks[life.node],
-            isOpen: !usesCodes,
-            now: now
-        )
+        let process = cluster.makeEngine(life, seed: options.seed, isOpen: !usesCodes, now: now)
         (lives[process.process], keys[life.node]) = (life, process.process.nodeID)
         process.client = SimulatedClient(
             life,
@@ -105,15 +96,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         joining[index] = nil
         guard let record = records[index] else { return }
         leavers.remove(index)
-        let state: RecoveredState?
-        do {
-            state = try RecoveredState(room: disks[index]?.contents ?? StoredState())
-        } catch {
-            throw Violation(
-                "a disk holds a whole state",
-                "\(life(index)) cannot read its own: \(error)"
-            )
-        }
+        let state: RecoveredState? = try cluster.storedState(of: index)
         try perform(.resumeRoom(takeRequest(index, .control), record, state: state), on: index)
     }
 

@@ -22,6 +22,7 @@ package class SimulationRun<Process: MeshProcess> {
     class var layer: SimulatedLayer { preconditionFailure("a run knows its layer") }
     /// What the last thing of the workload was, in words.
     var remark = ""
+    let cluster: SimulatedCluster<Process>
     let world: World<Process>
     /// The chance of the workload.
     var draw: SeededGenerator
@@ -43,7 +44,6 @@ package class SimulationRun<Process: MeshProcess> {
     /// Whether nodes that are down come back when all is healed.
     private let returns: Bool
     private var agenda: Schedule<Action>
-    private var checkers = ConsensusCheckers()
     /// The second of the world that is counted, and the steps of each node in it.
     private var second: Int64 = -1
     private var stepsInSecond: [Int] = []
@@ -55,10 +55,6 @@ package class SimulationRun<Process: MeshProcess> {
     private var durableViews: Set<Epoch> = []
     /// Holds every write of a view with disks, as long as all nodes with disks come back.
     private static var allDisks: Life { Life(node: -1, incarnation: 0) }
-    /// The second machine of each node whose identity appeared twice.
-    var clones: [Int: Int] = [:]
-    /// The disk of each node that has one.
-    let disks: [Int: SimulatedDisk]
     /// When a leader crashed, and of which epoch, until a write is accepted by the next.
     private(set) var leaderCrash: (time: Instant, epoch: Epoch)?
 
@@ -90,10 +86,9 @@ package class SimulationRun<Process: MeshProcess> {
         var heal = generator.stream("run.heal")
         policy = options.policy ?? Self.policy(generator.stream("run.policy"))
         swarm = Self.swarm(options)
-        // order: the list is an array
-        disks = Dictionary(swarm.disks.map { ($0, SimulatedDisk()) }) { $1 }
         returns = options.script?.returns ?? (heal.happens(0.5) || !swarm.disks.isEmpty)
-        world = World(seed: options.seed)
+        cluster = SimulatedCluster(seed: options.seed, clocks: swarm.clocks, disks: swarm.disks)
+        world = cluster.world
         world.trace.observer = observer
         agenda = Schedule(ties: generator.stream("run.ties"))
         draw = chance
@@ -105,7 +100,7 @@ package class SimulationRun<Process: MeshProcess> {
     /// Runs to the end or to the first violation.
     package func run() -> RunReport {
         do {
-            for clock in swarm.clocks { try start(world.addNode(clock: clock)) }
+            for _ in swarm.clocks { try start(cluster.addNode()) }
             try formRoom()
             try faultPhase()
             try healPhase()
@@ -153,9 +148,6 @@ package class SimulationRun<Process: MeshProcess> {
 
     /// Takes what a process told its application.
     func handle(_ event: Process.Event, of life: Life) throws(Violation) {}
-
-    /// Looks at a process after a step.
-    func see(_ seen: Observation) throws(Violation) {}
 
     /// Does one thing of the workload on a node.
     func work(_ index: Int) throws(Violation) {}
@@ -294,12 +286,7 @@ package class SimulationRun<Process: MeshProcess> {
     private func healPhase() throws(Violation) {
         world.note("heal all")
         heal()
-        world.faults.clear()
-        world.drops = nil
-        if world.forgedErrors != nil { world.forgedErrors = 0 }
-        for node in world.nodes { node.firewall = nil }
-        for node in swarm.disks { disks[node]?.repair() }
-        for index in world.nodes.indices { world.slow(index, cost: .zero) }
+        cluster.repair()
         if options.hasFaults { world.faults.setAll(swarm.healed) }
         // Nodes that are down come back in half of the runs; else they stay dead for ever.
         for index in 0..<swarm.nodes where world.nodes[index].process == nil && returns {
@@ -394,10 +381,9 @@ package class SimulationRun<Process: MeshProcess> {
         if let view = seen.view, epochsSeen.insert(view.epoch).inserted {
             world.note("view \(view.epoch) of \(view.members.count) at \(view.start)", node: index)
         }
-        try see(seen)
         try primaries.check(seen, history.branches)
         if policy.isMajority { try single.check(seen) }
-        try checkers.check(seen)
+        try cluster.check(seen)
     }
 
     /// What is to be seen of a process, if that changed.
@@ -511,13 +497,19 @@ package class SimulationRun<Process: MeshProcess> {
 
     // MARK: - Lives
 
-    func start(_ index: Int) throws(Violation) {
-        let node = world.nodes[index]
-        let life = Life(node: index, incarnation: node.incarnation + 1)
-        disks[index]?.losePower()
-        let process = makeProcess(life, now: node.clock.local(world.time))
-        try check(world.start(process, on: index))
+    private func perform(_ fault: FaultAction) throws(Violation) {
+        world.note("\(fault)")
+        switch cluster.apply(fault) {
+        case nil: break
+        case .step(let step): try check(step)
+        case .crash(let index): crash(index)
+        case .restart(let index): try restart(index)
+        case .leave(let index): try leave(index)
+        case .remove(let index, let author): try remove(index, by: author)
+        }
     }
+
+    func start(_ index: Int) throws(Violation) { try check(cluster.start(index, makeProcess)) }
 
     func restart(_ index: Int) throws(Violation) {
         if world.nodes[index].process != nil { crash(index) }
@@ -538,9 +530,7 @@ package class SimulationRun<Process: MeshProcess> {
 
     // MARK: - Who is who
 
-    func life(_ index: Int) -> Life {
-        Life(node: index, incarnation: world.nodes[index].incarnation)
-    }
+    func life(_ index: Int) -> Life { cluster.life(index) }
 
     /// Whether this life runs and has not left for good.
     func isAlive(_ life: Life) -> Bool {

@@ -2,7 +2,7 @@ import MeshConsensus
 import MeshWire
 
 /// A node's disk: it takes time to sync, can be full or hang, and loses what is not synced when the node dies.
-final class SimulatedDisk {
+package final class SimulatedDisk {
     private struct Pending {
         let write: StorageWrite
         let head: UInt64

@@ -154,11 +154,6 @@ package final class World<Process: SimulatedProcess> {
         nodes[index].diesBeforeSending = true
     }
 
-    /// Lets a node take so long for each stimulus; zero: as fast as the wind.
-    package func slow(_ index: Int, cost: Duration) {
-        nodes[index].cost = cost
-    }
-
     /// Moves a node's clock by `offset`, forward or, while the node stood still, back by at most the
     /// time it stood: no clock of a process runs backwards.
     package func moveClock(_ index: Int, by offset: Duration) {
