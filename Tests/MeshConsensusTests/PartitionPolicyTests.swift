@@ -91,16 +91,17 @@ import Testing
             )
         }
         var writer = ByteWriter(capacity: 256)
-        writer.writeCount(all.count)
-        for configuration in all { writer.write(configuration) }
+        writer.put(all)
         var bytes = writer.bytes
         var reader = ByteReader(bytes.raw)
-        #expect(try reader.readConfigurations() == all)
+        #expect(try reader.take(atMost: 4) == all)
         #expect(throws: Never.self) { try reader.finish() }
         // The first one's flags stand behind the count and the epoch.
         bytes[17] = 8
         reader = ByteReader(bytes.raw)
-        #expect(throws: WireError.reserved(at: 17)) { try reader.readConfigurations() }
+        #expect(throws: WireError.reserved(at: 17)) {
+            try reader.take(atMost: 4) as [PrimaryConfiguration]
+        }
     }
 
     @Test("a node back alone: available goes on, majority waits, a survivor waits so long")

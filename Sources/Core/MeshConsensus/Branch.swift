@@ -29,16 +29,7 @@ struct BranchMerger {
                 if let old = present, let place = views.lastIndex(where: { $0.epoch == old }) {
                     views[place].until = entry.position.index - 1
                 }
-                views.append(
-                    LineageView(
-                        epoch: next.epoch,
-                        index: entry.position.index,
-                        hash: entry.hash,
-                        until: .max,
-                        parents: next.parents,
-                        tags: next.tags
-                    )
-                )
+                views.append(LineageView(next, entry: entry))
                 present = next.epoch
             case .merge(let record):
                 for view in record.views where !views.contains(where: { $0.epoch == view.epoch }) {

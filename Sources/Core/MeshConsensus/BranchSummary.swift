@@ -46,47 +46,16 @@ struct BranchSummary: Hashable, Sendable {
     private func count(of tags: [UInt64]) -> Int {
         tags.reduce(0) { $0 + (holds($1) ? 1 : 0) }
     }
+}
 
+extension BranchSummary: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.write(epoch)
-        writer.write(head)
-        writer.write(headHash)
-        writer.write(commit)
-        writer.write(primaryEnd)
-        writer.writeCount(members.count)
-        for member in members { writer.write(member) }
-        writer.writeCount(lineage.count)
-        for view in lineage { view.encode(into: &writer) }
+        writer.put(epoch, head, headHash, commit, primaryEnd, members, lineage)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        epoch = try reader.readEpoch()
-        head = try reader.readPosition()
-        headHash = try reader.read()
-        commit = try reader.read()
-        primaryEnd = try reader.readPosition()
-        members = try reader.readMembers()
-        lineage = []
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.offeredLineage)) {
-            lineage.append(try LineageView(reading: &reader))
-        }
-    }
-
-    init(
-        epoch: Epoch,
-        head: Position,
-        headHash: Digest,
-        commit: UInt64,
-        primaryEnd: Position,
-        members: [Member],
-        lineage: [LineageView]
-    ) {
-        self.epoch = epoch
-        self.head = head
-        self.headHash = headHash
-        self.commit = commit
-        self.primaryEnd = primaryEnd
-        self.members = members
-        self.lineage = lineage
+        (epoch, head, headHash) = try (reader.take(), reader.take(), reader.take())
+        (commit, primaryEnd, members) = try (reader.take(), reader.take(), Member.readList(&reader))
+        lineage = try reader.take(atMost: ConsensusLimits.offeredLineage)
     }
 }

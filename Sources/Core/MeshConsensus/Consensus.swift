@@ -46,30 +46,31 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     private init(core: Coordinator) { self.core = core }
 
+    @inline(__always) private mutating func at<Value>(
+        _ now: Instant,
+        _ input: (inout Coordinator) -> Value
+    ) -> Value {
+        core.enter(now)
+        return input(&core)
+    }
+
     /// A second process in the same state, for whoever explores both ways to go on.
     package func copy() -> Consensus { Consensus(core: core) }
 
     /// Founds the room: a new genesis and a first view of this process alone.
-    package mutating func create(now: Instant) {
-        core.enter(now)
-        core.create(isFounding: true)
-    }
+    package mutating func create(now: Instant) { at(now) { $0.create(isFounding: true) } }
 
     /// Goes on alone with a room that this node knows and finds nobody of.
     ///
     /// Its view is not primary, and no view after it, until it meets one that descends from the
     /// room's first: what the room had decided is not known here.
-    package mutating func resume(now: Instant) {
-        core.enter(now)
-        core.create(isFounding: false)
-    }
+    package mutating func resume(now: Instant) { at(now) { $0.create(isFounding: false) } }
 
     /// Goes on from a predecessor's disk.
     ///
     /// Where the policy allows it, the process starts a branch if it finds no quorum within `window`.
     package mutating func recover(_ state: RecoveredState, within window: Duration, now: Instant) {
-        core.enter(now)
-        core.recover(state, within: window)
+        at(now) { $0.recover(state, within: window) }
     }
 
     /// Whether the process has recovered a state and is in no view yet.
@@ -80,41 +81,33 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Takes the outcome of a write from ``ConsensusOutput/writes``.
     package mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) {
-        core.enter(now)
-        core.finishWrite(id, isStored: isStored)
+        at(now) { $0.finishWrite(id, isStored: isStored) }
     }
 
     /// Makes the component that this process hears the room's primary one, by a person's word.
     ///
     /// For when those who had the weight are gone for good. The view and all after it say `forced`: if
     /// the others come back after all, theirs wins the merge. No effect in a primary component.
-    package mutating func adoptPrimary(now: Instant) {
-        core.enter(now)
-        core.adoptPrimary()
-    }
+    package mutating func adoptPrimary(now: Instant) { at(now) { $0.adoptPrimary() } }
 
     /// Becomes a learner of the room that `process` is in; may be called again with others.
     package mutating func join(via process: ProcessID, now: Instant) {
-        core.enter(now)
-        core.join(via: process)
+        at(now) { $0.join(via: process) }
     }
 
     /// Notes that an authenticated connection with `process` is up.
     package mutating func reachable(_ process: ProcessID, now: Instant) {
-        core.enter(now)
-        core.connect(process)
+        at(now) { $0.connect(process) }
     }
 
     /// Notes that no connection with `process` is left.
     package mutating func unreachable(_ process: ProcessID, now: Instant) {
-        core.enter(now)
-        core.disconnect(process)
+        at(now) { $0.disconnect(process) }
     }
 
     /// Takes a report that the port of `process` is closed, as a hint that it may have ended.
     package mutating func refused(by process: ProcessID, now: Instant) {
-        core.enter(now)
-        core.recordRefusal(by: process)
+        at(now) { $0.recordRefusal(by: process) }
     }
 
     /// Notes that any authenticated packet came from `process`; cheap.
@@ -126,15 +119,11 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         timeout: Duration? = nil,
         isBulk: Bool = false,
         now: Instant
-    ) {
-        core.enter(now)
-        core.recordTraffic(of: process, timeout: timeout, isBulk: isBulk)
-    }
+    ) { at(now) { $0.recordTraffic(of: process, timeout: timeout, isBulk: isBulk) } }
 
     /// Takes a message that `process` sent; what does not decode is counted and dropped.
     package mutating func receive(_ bytes: RawSpan, from process: ProcessID, now: Instant) {
-        core.enter(now)
-        core.receive(bytes, from: process)
+        at(now) { $0.receive(bytes, from: process) }
     }
 
     /// Why the bytes are no message, or `nil` if they are one.
@@ -142,9 +131,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         do {
             _ = try Message.decode(bytes)
             return nil
-        } catch {
-            return error
-        }
+        } catch { return error }
     }
 
     /// Takes a signed command of this process and retries until it is answered, exactly once.
@@ -157,29 +144,21 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Asks when the state is fresh enough to be read; the answer is `.readReady`.
     package mutating func read(_ level: ReadLevel, after: Position? = nil, now: Instant) -> Ticket {
-        core.enter(now)
-        return core.read(level, after: after ?? .zero)
+        at(now) { $0.read(level, after: after ?? .zero) }
     }
 
     /// Leaves gracefully; a leader hands over first.
     ///
     /// Ends with `.left`, at the latest after 1 s and a few round trips.
-    package mutating func leave(now: Instant) {
-        core.enter(now)
-        core.leave(.requested)
-    }
+    package mutating func leave(now: Instant) { at(now) { $0.leave(.requested) } }
 
     /// Removes a kicked process; only the leader acts on it, so every replica may call it.
     package mutating func expel(_ process: ProcessID, now: Instant) {
-        core.enter(now)
-        core.expel(process)
+        at(now) { $0.expel(process) }
     }
 
     /// Runs every timer due at `now`.
-    package mutating func advance(to now: Instant) {
-        core.enter(now)
-        core.tick()
-    }
+    package mutating func advance(to now: Instant) { at(now) { $0.tick() } }
 
     /// Whether ``advance(to:)`` has anything to do at `now`; else it changes nothing and may be left out.
     package func isDue(at now: Instant) -> Bool { core.isDue(at: now) }

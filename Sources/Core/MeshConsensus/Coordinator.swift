@@ -75,9 +75,8 @@ struct Coordinator: Sendable {
         context.log.start(genesis: genesis, policy: policy, isResumed: !isFounding)
         // What a resumed room had decided is unknown here, so a majority of it has to be found first.
         guard isFounding || !policy.isMajority else { return suspend() }
-        perform(
-            election.propose(Proposal(.change, members: [context.newMember], context), &context)
-        )
+        let first: Proposal = Proposal(.change, members: [context.newMember], context)
+        perform(election.propose(first, &context))
     }
 
     mutating func recover(_ state: RecoveredState, within window: Duration) {
@@ -118,14 +117,14 @@ struct Coordinator: Sendable {
     }
 
     mutating func recordTraffic(of process: ProcessID, timeout: Duration?, isBulk: Bool) {
-        let wasSuspectedFalsely: Bool = context.peers.recordTraffic(
-            of: process,
-            timeout: timeout,
-            isBulk: isBulk,
-            settling: context.configuration.heartbeat,
-            now: context.now
-        )
-        if wasSuspectedFalsely { context.statistics.falseSuspicions += 1 }
+        // A packet that arrives right after a pause has waited in this process, not on the link.
+        let isSettled: Bool = !context.peers.wasPaused(context.configuration.heartbeat, context.now)
+        let wasSuspectedFalsely: Bool? = context.updateLink(process.tag) { link, now in
+            if isBulk { link.detector.recordBulk(now: now) }
+            if let timeout, isSettled { link.timer.record(transportTimeout: timeout) }
+            return link.recordPacket(isDirect: true, now: now)
+        }
+        if wasSuspectedFalsely == true { context.statistics.falseSuspicions += 1 }
     }
 
     mutating func submit(_ command: Command) throws(SubmitError) -> Ticket {
@@ -213,12 +212,7 @@ struct Coordinator: Sendable {
         guard exchange(&isPollDue, with: false) else { return due }
         if context.role != .left {
             pipeline.flush(&context)
-            if let write = context.log.nextWrite(
-                pendingBranch: pendingBranch.branch,
-                now: context.now
-            ) {
-                context.store(write)
-            }
+            context.store(keeping: pendingBranch.branch)
         }
         context.drain(into: &output)
         pipeline.isFrozen = isFrozen
@@ -254,16 +248,9 @@ struct Coordinator: Sendable {
 
     /// When a catch-up, a merge, a campaign or a learner needs attention.
     private var viewDeadline: Instant {
-        var next: Instant = min(
-            joiner.deadline(context),
-            merges.deadline(context),
-            pendingBranch.nextOffer
-        )
-        next = min(
-            next,
-            membership.deadline(context),
-            quorum.deadline(promisedAt: election.promisedAt, context)
-        )
+        var next: Instant = min(joiner.deadline(context), merges.deadline(context))
+        next = min(next, pendingBranch.nextOffer, membership.deadline(context))
+        next = min(next, quorum.deadline(promisedAt: election.promisedAt, context))
         if let recovery = joiner.recovery { return min(next, recovery.nextCampaign) }
         guard context.view != nil else { return next }
         if context.log.promised > context.log.epoch,
@@ -336,11 +323,8 @@ struct Coordinator: Sendable {
     }
 
     private mutating func tickQuorum() {
-        switch quorum.tick(
-            leadsQuorum: pipeline.leader?.hasQuorum == true,
-            election: election,
-            context
-        ) {
+        let leadsQuorum: Bool = pipeline.leader?.hasQuorum == true
+        switch quorum.tick(leadsQuorum: leadsQuorum, election: election, context) {
         case nil: break
         case .suspend: suspend()
         case .startBranch: campaign(with: context.view?.members ?? [], force: .survivor)
@@ -383,119 +367,40 @@ struct Coordinator: Sendable {
         guard let (header, message) = try? Message.decode(bytes) else {
             return context.statistics.malformed += 1
         }
-        guard admit(message, header, from: process) else {
-            return Beacons.dismiss(process, header: header, &context)
-        }
+        let inbound: Inbound = Inbound(message: message, header: header, sender: process)
+        guard admit(inbound) else { return Beacons.dismiss(process, header: header, &context) }
         context.statistics.received += 1
         context.peers.add(process, view: context.view, now: context.now)
         if process.isDurable {
             context.peers.update(process.tag) { $0.diskDelay = header.diskDelay }
         }
-        dispatch(message, header, from: process, isRelayed: false)
+        route(inbound)
     }
 
-    private mutating func receive(_ relay: Message.Relay, through helper: ProcessID) {
-        guard let origin = relays.receive(relay, from: helper, &context) else { return }
-        guard let (header, message) = try? Message.decode(relay.inner.raw) else {
-            return context.statistics.malformed += 1
-        }
-        if case .relay = message { return context.statistics.relaysRefused += 1 }
-        guard admit(message, header, from: origin) else { return }
-        relays.didAccept(relay, from: origin, through: helper, &context)
-        dispatch(message, header, from: origin, isRelayed: true)
-    }
-
-    /// Returns whether a header names the right sender, receiver and room.
-    private mutating func admit(
-        _ message: Message,
-        _ header: MessageHeader,
-        from process: ProcessID
-    ) -> Bool {
-        let isOfRoom: Bool =
-            switch message {
-            case .join: header.roomTag == 0 || header.roomTag == context.log.roomTag
-            case .offer, .leaveAnswer, .kicked:
-                context.log.genesis == nil || header.roomTag == context.log.roomTag
-            default: context.log.genesis != nil && header.roomTag == context.log.roomTag
-            }
-        let isValid: Bool =
-            isOfRoom && header.sender == process.tag && process.tag != 0
-            && process.tag != context.me.tag && header.receiver == context.me.tag
-            && !context.log.replica.isBuried(process.tag) && !election.isTooHigh(header.epoch)
+    private mutating func admit(_ inbound: Inbound) -> Bool {
+        let isValid: Bool = inbound.isAddressed(context) && !election.isTooHigh(inbound.epoch)
         if !isValid { context.statistics.misdirected += 1 }
         return isValid
     }
 
-    /// Handles the messages that need not come from the current view.
-    private mutating func dispatch(
-        _ message: Message,
-        _ header: MessageHeader,
-        from process: ProcessID,
-        isRelayed: Bool
-    ) {
-        let (epoch, now): (Epoch, Instant) = (header.epoch, context.now)
-        context.peers.update(process.tag) {
-            $0.isStale = header.flags & MessageHeader.stale != 0
-            if $0.recordPacket(isDirect: !isRelayed, now: now) {
-                context.statistics.falseSuspicions += 1
-            }
+    /// Passes on the messages that need not come from the current view.
+    private mutating func route(_ inbound: Inbound) {
+        let (process, epoch, now): (ProcessID, Epoch, Instant) = (
+            inbound.sender, inbound.epoch, context.now
+        )
+        if context.peers.recordMessage(inbound, now: now) {
+            context.statistics.falseSuspicions += 1
         }
         election.observe(epoch)
-        switch message {
-        case .prevote(let listedIn):
-            context.log.recall(listedIn)
-            election.receivePrevote(
-                for: epoch,
-                from: process,
-                hasLiveLeader: hasLiveLeader,
-                &context
-            )
-        case .would(let vote):
-            context.log.recall(vote.listedIn)
-            let prefersQuorum: Bool = joiner.prefersQuorum(context)
-            perform(
-                election.receive(
-                    vote,
-                    for: epoch,
-                    from: process,
-                    prefersQuorum: prefersQuorum,
-                    &context
-                )
-            )
-        case .prepare(let prepare):
-            perform(
-                election.receive(
-                    prepare,
-                    of: epoch,
-                    from: process,
-                    hasLiveLeader: hasLiveLeader,
-                    &context
-                )
-            )
-        case .promise(let promise):
-            perform(election.receive(promise, of: epoch, from: process, &context))
-        case .reject(let promised, let isVeto):
-            perform(
-                election.receiveReject(
-                    of: epoch,
-                    promised: promised,
-                    isVeto: isVeto,
-                    from: process,
-                    &context
-                )
-            )
+        switch inbound.message {
+        case .prevote, .would, .prepare, .promise, .reject:
+            perform(election.receive(inbound, electionStatus, &context))
+        case .offer(.manifest) where election.isFetching(from: process),
+            .entries where election.isFetching(from: process):
+            perform(election.receive(inbound, electionStatus, &context))
+        case .offer, .entries, .chunk: perform(joiner.receive(inbound, &context))
         case .install(let install): receive(install, of: epoch, from: process)
-        case .installed(let index, let hash):
-            guard epoch == context.log.epoch else { break }
-            updateLeader {
-                $0.receiveInstalled(Message.Head(index: index, hash: hash), from: process, &$1)
-            }
-        case .offer(.manifest) where election.isFetching(from: process):
-            perform(election.receive(fetched: nil, from: process, &context))
-        case .entries(let batch) where election.isFetching(from: process):
-            perform(election.receive(fetched: batch, from: process, &context))
-        case .offer, .entries, .chunk:
-            perform(joiner.receive(message, header: header, from: process, &context))
+        case .installed, .propose, .reply: drive { $0.receive(inbound, &$1) }
         case .join(let join): receive(join, from: process)
         case .chunkRequest(let request):
             pipeline.recordProgress(of: process, now: now)
@@ -504,124 +409,56 @@ struct Coordinator: Sendable {
         case .fetch(let first, let hash):
             guard first > 0, context.view != nil else { break }
             pipeline.recordProgress(of: process, now: now)
-            server.receiveFetch(
-                after: Message.Head(index: first - 1, hash: hash),
-                from: process,
-                &context
-            )
-        case .propose(let floor, let command):
-            let isForwarded: Bool = header.flags & MessageHeader.forwarded != 0
-            drive {
-                $0.receivePropose(
-                    command,
-                    floor: floor,
-                    isForwarded: isForwarded,
-                    from: process,
-                    &$1
-                )
-            }
-        case .reply(let reply): pipeline.receive(reply, &context)
+            server.receiveFetch(after: .init(index: first - 1, hash: hash), from: process, &context)
         case .leave: membership.receiveLeave(of: process, context)
         case .leaveAnswer: if let reason = departure?.reason { end(with: .left(reason)) }
         case .kicked: receiveKicked(in: epoch, from: process)
         case .ended: break
         case .beacon(let beacon): receive(beacon, from: process)
-        case .mergeOffer(let offer): merges.receive(offer, from: process, mergeStatus, &context)
         case .branch(let branch) where branch.nonce == 0 && context.view?.contains(process) == true:
             merge(pending: branch)
-        case .branch(let branch):
-            if !election.isRunning, let proposal = merges.receive(branch, from: process, &context) {
-                propose(proposal)
-            }
-        case .mergeEnd(let nonce, _):
-            if !election.isRunning { merges.receiveBusy(nonce, from: process, &context) }
+        case .mergeOffer, .branch, .mergeEnd:
+            if let proposal = merges.receive(inbound, mergeStatus, &context) { propose(proposal) }
         case .head(let head): auditor.receive(head, &context)
-        case .relay(let relay): receive(relay, through: process)
-        case _ where epoch == context.view?.epoch && context.view?.rank(of: process.tag) != nil:
-            dispatchInView(message, header, from: process, isRelayed: isRelayed)
-        case .heartbeat(let heartbeat)
-        where epoch == joiner.target && epoch == context.log.promised:
+        case .relay(let relay):
+            guard let inner = relays.receive(relay, from: process, &context), admit(inner) else {
+                break
+            }
+            relays.didAccept(relay, from: inner.sender, through: process, &context)
+            route(inner)
+        case _ where inbound.isInView(context): routeInView(inbound)
+        case .heartbeat(let beat) where epoch == joiner.target && epoch == context.log.promised:
             // The answer keeps this process in the promised view while it catches up.
-            Follower.answer(heartbeat, from: process, epoch: epoch, &context)
+            Follower.answer(beat, from: process, epoch: epoch, &context)
         case .probe(let probe) where probe.target == context.me.tag:
             merges.receiveKeepAlive(probe.nonce, from: process, now: now)
-            monitor.answer(
-                probe,
-                from: process,
-                isRelayed: isRelayed,
-                hasQuorum: pipeline.leader?.hasQuorum,
-                &context
-            )
+            monitor.receive(inbound, hasQuorum: pipeline.leader?.hasQuorum, &context)
         default: Beacons.answer(process, &context)
         }
     }
 
-    private mutating func dispatchInView(
-        _ message: Message,
-        _ header: MessageHeader,
-        from process: ProcessID,
-        isRelayed: Bool
-    ) {
-        let isFromLeader: Bool = process.tag == header.epoch.proposer
+    private mutating func routeInView(_ inbound: Inbound) {
+        let process: ProcessID = inbound.sender
+        let isFromLeader: Bool = process.tag == inbound.epoch.proposer
         if isFromLeader { context.peers.recordResponse(of: process, now: context.now) }
-        switch message {
-        case .heartbeat(let heartbeat) where isFromLeader:
-            if heartbeat.hasQuorum, !joiner.hasContacts { quorum.recordQuorum(now: context.now) }
-            drive { $0.receive(heartbeat, from: process, &$1) }
-        case .append(let append) where isFromLeader:
-            drive {
-                $0.receive(
-                    append,
-                    isElided: header.flags & MessageHeader.elided != 0,
-                    from: process,
-                    &$1
-                )
-            }
+        switch inbound.message {
         case .handover(let successor, _) where isFromLeader && successor == context.me.tag:
             guard let view = context.view, context.log.isActive, !election.isRunning,
                 departure == nil
-            else { break }
-            let members: [Member] = view.members.filter { $0.process != process }
-            let gone: [ProcessID] = [process]
-            propose(
-                Proposal(
-                    .handover,
-                    members: members,
-                    leavers: gone,
-                    departed: gone,
-                    proof: [view.epoch],
-                    context
-                )
-            )
-        case .heartbeatAnswer(let answer) where context.isLeading:
-            election.observe(answer.promised)
-            drive { $0.receive(answer: answer, from: process, &$1) }
-        case .acknowledgment(let index, let stored):
-            updateLeader { $0.acknowledge(index, stored: stored, from: process, &$1) }
-        case .missing(let ranges):
-            if let index = ranges.first?.lowerBound {
-                pipeline.receiveGap(at: index, from: process, &context)
-            }
-        case .readIndex(let nonce): drive { $0.admitRead(nonce, of: process, &$1) }
-        case .readAnswer(let nonce, let position):
-            pipeline.confirmRead(nonce, at: position, &context)
-        case .probeRequest(let probe) where probe.target != context.me.tag:
-            monitor.receiveRequest(probe, from: process, &context)
-        case .probe(let probe), .probeRequest(let probe):
-            monitor.answer(
-                probe,
-                from: process,
-                isRelayed: isRelayed,
-                hasQuorum: pipeline.leader?.hasQuorum,
-                &context
-            )
+            else { return }
+            return propose(Proposal(handoverOf: view, by: process, context))
+        case .probe, .probeRequest:
+            return monitor.receive(inbound, hasQuorum: pipeline.leader?.hasQuorum, &context)
         case .probeAnswer(let answer):
             if answer.target == process.tag { pipeline.recordResponse(of: process, &context) }
-            guard monitor.receiveAnswer(answer, from: process, isRelayed: isRelayed, &context)
-            else { break }
+            guard monitor.receive(answer: answer, inbound, &context) else { return }
             relays.consider(process, for: answer.target, isElecting: election.isRunning, &context)
+        case .heartbeat(let beat) where isFromLeader && beat.hasQuorum && !joiner.hasContacts:
+            quorum.recordQuorum(now: context.now)
+        case .heartbeatAnswer(let answer) where context.isLeading: election.observe(answer.promised)
         default: break
         }
+        drive { $0.receive(inbound, &$1) }
     }
 
     private mutating func receive(_ join: Message.Join, from process: ProcessID) {
@@ -712,6 +549,10 @@ struct Coordinator: Sendable {
 
     private var isFrozen: Bool { election.isRunning || merges.verdict == .lost }
 
+    private var electionStatus: Election.Status {
+        Election.Status(hasLiveLeader: hasLiveLeader, prefersQuorum: joiner.prefersQuorum(context))
+    }
+
     private var mergeStatus: MergeNegotiator.Status {
         let isSteady: Bool =
             pipeline.leader?.hasQuorum == true && !election.isRunning && departure == nil
@@ -735,10 +576,6 @@ struct Coordinator: Sendable {
         return value
     }
 
-    private mutating func updateLeader(_ body: (inout Leader, inout Context) -> Bool) {
-        drive { $0.updateLeader(&$1, body) }
-    }
-
     private mutating func perform(_ actions: [Election.Action]) {
         for action in actions {
             switch action {
@@ -750,10 +587,7 @@ struct Coordinator: Sendable {
             case .lead(let install, let proposal):
                 guard let view = install.view else { break }
                 adopt(view)
-                pipeline.lead(
-                    Leader(view, install: install, outside: proposal.outside, &context),
-                    &context
-                )
+                pipeline.lead(view, install: install, outside: proposal.outside, &context)
                 server.push(before: view, promises: proposal.promises, &context)
                 drive { $0.updateCommit(&$1) }
             }
@@ -776,25 +610,15 @@ struct Coordinator: Sendable {
                     end(with: .left(.kicked))
                 }
             case .switchBranch(let log, let base, let install, let leader):
-                let branch: DiscardTracker.Branch = .init(
-                    replica: base,
-                    entries: log.entries,
-                    install: install
-                )
-                context.discard(after: context.log.chain.fork(from: log), for: branch)
+                let fork: UInt64 = context.log.chain.fork(from: log)
+                context.discard(after: fork, for: .init(install: install, state: base, log: log))
                 if let base, install.merge != nil { pendingBranch.keep(leavingFor: base, context) }
-                context.log.switchBranch(
-                    to: log,
-                    base: base,
-                    showsOldState: context.role != .joining
-                )
+                context.log.switchBranch(to: log, base: base, showsOld: context.role != .joining)
                 follow(install, of: leader)
             case .switchState(let replica, let install, let leader):
                 guard let view = replica.view else { break }
-                context.discard(
-                    after: context.log.chain.base.index,
-                    for: .init(replica: replica, install: install)
-                )
+                let start: UInt64 = context.log.chain.base.index
+                context.discard(after: start, for: .init(install: install, state: replica))
                 context.log.restore(replica, isLearner: false)
                 context.emit(.stateReplaced(replica.applied))
                 if let merge = install.merge, let record = install.mergeRecord {
@@ -815,12 +639,8 @@ struct Coordinator: Sendable {
             others + (others.contains { $0.process == context.me } ? [] : [context.newMember])
         merges.cancel()
         context.statistics.attempts += 1
-        let proposal: Proposal = Proposal(
-            .suspicion,
-            members: members,
-            force: quorum.isForked ? .fork : force,
-            context
-        )
+        let force: Proposal.Force = quorum.isForked ? .fork : force
+        let proposal: Proposal = Proposal(.suspicion, members: members, force: force, context)
         perform(election.campaign(proposal, prefersQuorum: joiner.prefersQuorum(context), &context))
     }
 

@@ -11,14 +11,12 @@ package struct SignedHead: Hashable, Sendable {
     /// The chain's hash there.
     package var hash: Digest
     /// The leader's, over ``signedBytes``.
-    package var signature: [UInt8]
+    package var signature: [UInt8] = []
 
     /// What is signed, behind label and room: epoch 16, index u64, hash 32.
     package var signedBytes: [UInt8] {
         var writer = ByteWriter(capacity: 56)
-        writer.write(epoch)
-        writer.write(index)
-        writer.write(hash)
+        writer.put(epoch, index, hash)
         return writer.bytes
     }
 }

@@ -12,29 +12,25 @@ struct LineageView: Hashable, Sendable {
     var until: UInt64
     var parents: [Epoch]
     var tags: [UInt64]
-
-    func encode(into writer: inout ByteWriter) {
-        writer.write(epoch)
-        writer.write(index)
-        writer.write(hash)
-        writer.write(until)
-        writer.writeCount(parents.count)
-        for parent in parents { writer.write(parent) }
-        writer.writeCount(tags.count)
-        for tag in tags { writer.write(tag) }
-    }
 }
 
-extension LineageView {
+extension LineageView: WireValue {
+    /// Creates the record of a view that starts with `entry`, and has not ended.
+    init(_ view: View, entry: Entry) {
+        (epoch, index, hash, until) = (view.epoch, entry.position.index, entry.hash, .max)
+        (parents, tags) = (view.parents, view.tags)
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.put(epoch, index, hash, until, parents, tags)
+    }
+
     init(reading reader: inout ByteReader) throws(WireError) {
-        self.init(
-            epoch: try reader.readEpoch(),
-            index: try reader.read(),
-            hash: try reader.read(),
-            until: try reader.read(),
-            parents: try reader.readEpochs(limit: ConsensusLimits.parents),
-            tags: try reader.readTags()
+        (epoch, index, hash, until) = try (
+            reader.take(), reader.take(), reader.take(), reader.take()
         )
+        parents = try reader.take(atMost: ConsensusLimits.parents)
+        tags = try reader.take(atMost: Limits.members)
     }
 }
 

@@ -33,17 +33,10 @@ struct Entry: Hashable, Sendable {
         self.body = body
         var writer = ByteWriter(capacity: 256)
         switch body {
-        case .view: writer.write(UInt8(1))
-        case .command: writer.write(UInt8(2))
-        case .merge: writer.write(UInt8(3))
-        case .noop: writer.write(UInt8(5))
-        }
-        writer.write(position)
-        switch body {
-        case .view(let view): writer.write(view)
-        case .command(let command): command.encode(into: &writer)
-        case .merge(let record): record.encode(into: &writer)
-        case .noop: break
+        case .view(let view): writer.put(UInt8(1), position, view)
+        case .command(let command): writer.put(UInt8(2), position, command)
+        case .merge(let record): writer.put(UInt8(3), position, record)
+        case .noop: writer.put(UInt8(5), position)
         }
         bytes = writer.bytes
     }
@@ -55,7 +48,7 @@ struct Entry: Hashable, Sendable {
         position = try reader.readPosition()
         switch kind {
         case 1:
-            let view = try reader.readView()
+            let view: View = try reader.take()
             guard view.start == position else { throw .invalid(at: 1) }
             body = .view(view)
         case 2: body = .command(try Command(reading: &reader))

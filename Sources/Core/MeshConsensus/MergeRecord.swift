@@ -93,71 +93,30 @@ struct MergeRecord: Hashable, Sendable {
 // Fields in written order, little-endian: winner 16 · loser 16 · fork 24 · head 24 · views · buried ·
 // estranged · origins · commands: count, then position 24 · outcome u8 · command ·
 // isComplete u8 · patch as a blob.
-extension MergeRecord {
+extension MergeRecord: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.write(winner)
-        writer.write(loser)
-        writer.write(fork)
-        writer.write(head)
-        writer.writeCount(views.count)
-        for view in views { view.encode(into: &writer) }
-        writer.writeCount(buried.count)
-        for tag in buried { writer.write(tag) }
-        writer.writeCount(estranged.count)
-        for process in estranged { writer.write(process) }
-        writer.writeCount(origins.count)
-        for record in origins { record.encode(into: &writer) }
-        writer.writeCount(commands.count)
-        for command in commands { command.encode(into: &writer) }
-        writer.write(UInt8(isComplete ? 1 : 0))
-        writer.writeBlob(patch)
+        writer.put(winner, loser, fork, head, views, buried, estranged, origins, commands)
+        writer.put(isComplete, patch)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        winner = try reader.readEpoch()
-        loser = try reader.readEpoch()
-        fork = try reader.readPosition()
-        head = try reader.readPosition()
-        views = []
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.lineage)) {
-            views.append(try LineageView(reading: &reader))
-        }
-        buried = try reader.readAscendingTags(limit: ConsensusLimits.tombstones)
-        estranged = try reader.readProcesses(limit: ConsensusLimits.estranged)
-        origins = []
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.origins)) {
-            let record = try Origins.Record(reading: &reader)
-            if let last = origins.last, !(last.origin < record.origin) {
-                throw .invalid(at: reader.offset)
-            }
-            origins.append(record)
-        }
-        commands = []
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.mergedCommands)) {
-            commands.append(try MergedCommand(reading: &reader))
-        }
-        let start = reader.offset
-        let flag: UInt8 = try reader.read()
-        guard flag <= 1 else { throw .reserved(at: start) }
-        isComplete = flag == 1
+        (winner, loser, fork, head) = try (
+            reader.take(), reader.take(), reader.take(), reader.take()
+        )
+        views = try reader.take(atMost: ConsensusLimits.lineage)
+        buried = try reader.take(atMost: ConsensusLimits.tombstones, where: <)
+        estranged = try reader.take(atMost: ConsensusLimits.estranged)
+        origins = try reader.take(atMost: ConsensusLimits.origins) { $0.origin < $1.origin }
+        commands = try reader.take(atMost: ConsensusLimits.mergedCommands)
+        isComplete = try reader.take()
         patch = try reader.readBlob(limit: ConsensusLimits.mergeBytes)
     }
 }
 
-extension MergedCommand {
-    func encode(into writer: inout ByteWriter) {
-        writer.write(position)
-        writer.write(outcome.rawValue)
-        command.encode(into: &writer)
-    }
+extension MergedCommand: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(position, outcome, command) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        position = try reader.readPosition()
-        let start = reader.offset
-        guard let outcome = MergeOutcome(rawValue: try reader.read()) else {
-            throw .invalid(at: start)
-        }
-        self.outcome = outcome
-        command = try Command(reading: &reader)
+        (position, outcome, command) = try (reader.take(), reader.take(), reader.take())
     }
 }

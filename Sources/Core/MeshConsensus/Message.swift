@@ -76,6 +76,11 @@ enum Message: Sendable {
 }
 
 extension Message {
+    /// Asks for the entries that follow a log.
+    static func fetch(after log: Log) -> Message {
+        .fetch(from: log.head + 1, previousHash: log.headHash)
+    }
+
     /// "My view exists": what separated components find each other by.
     struct Beacon: Hashable, Sendable {
         var epoch: Epoch

@@ -47,25 +47,18 @@ struct Origins: Hashable, Sendable {
         let upTo = min(max(known, command.acknowledgedUpTo), command.sequence &- 1)
         records[place].acknowledgedUpTo = max(known, upTo)
         records[place].touched = outcome.position
-        if upTo > known {
-            records[place].outcomes.removeAll { $0.sequence <= upTo }
-        }
+        if upTo > known { records[place].outcomes.removeAll { $0.sequence <= upTo } }
         let index =
             records[place].outcomes.lastIndex { $0.sequence < outcome.sequence }.map { $0 + 1 } ?? 0
         records[place].outcomes.insert(outcome, at: index)
         if records[place].outcomes.count > ConsensusLimits.results {
             let trimmed = records[place].outcomes.removeFirst()
-            records[place].acknowledgedUpTo = max(
-                records[place].acknowledgedUpTo,
-                trimmed.sequence
-            )
+            records[place].acknowledgedUpTo = max(records[place].acknowledgedUpTo, trimmed.sequence)
         }
     }
 
     /// Forgets an origin that is gone for good.
-    mutating func remove(_ origin: Origin) {
-        records.removeAll { $0.origin == origin }
-    }
+    mutating func remove(_ origin: Origin) { records.removeAll { $0.origin == origin } }
 
     /// Keeps at most ``ConsensusLimits/absentOrigins`` records of processes that `view` lacks.
     mutating func trimAbsent(_ view: View) {
@@ -78,13 +71,7 @@ struct Origins: Hashable, Sendable {
     }
 
     private func lowerBound(_ origin: Origin) -> Int {
-        var low = 0
-        var high = records.count
-        while low < high {
-            let middle = (low + high) / 2
-            if records[middle].origin < origin { low = middle + 1 } else { high = middle }
-        }
-        return low
+        records.partitionPoint { !($0.origin < origin) }
     }
 
     func record(of origin: Origin) -> Record? {
@@ -100,22 +87,10 @@ struct Origins: Hashable, Sendable {
         return place
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.writeCount(records.count)
-        for record in records { record.encode(into: &writer) }
-    }
-
     init() {}
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.origins)) {
-            let start = reader.offset
-            let record = try Record(reading: &reader)
-            if let last = records.last, !(last.origin < record.origin) {
-                throw .invalid(at: start)
-            }
-            records.append(record)
-        }
+        records = try reader.take(atMost: ConsensusLimits.origins) { $0.origin < $1.origin }
     }
 }
 
@@ -142,7 +117,7 @@ extension Origins {
     }
 }
 
-extension Origins.Record {
+extension Origins.Record: WireValue {
     /// What is known of a command of this origin.
     func answer(_ sequence: UInt64) -> Origins.Answer {
         if let outcome = outcomes.last(where: { $0.sequence == sequence }) {
@@ -152,49 +127,21 @@ extension Origins.Record {
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.write(origin.nodeID)
-        writer.write(origin.incarnation)
-        writer.write(acknowledgedUpTo)
-        writer.write(touched)
-        writer.writeCount(outcomes.count)
-        for outcome in outcomes {
-            writer.write(outcome.sequence)
-            writer.write(outcome.position)
-            writer.write(UInt8(outcome.isRefused ? 1 : 0))
-            writer.writeBlob(outcome.result)
-        }
+        writer.put(origin.nodeID, origin.incarnation, acknowledgedUpTo, touched, outcomes)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        let start = reader.offset
-        self.init(
-            origin: Origin(nodeID: try reader.read(), incarnation: try reader.read()),
-            acknowledgedUpTo: try reader.read(),
-            touched: try reader.readPosition()
-        )
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.results)) {
-            let sequence: UInt64 = try reader.read()
-            let position = try reader.readPosition()
-            let flag: UInt8 = try reader.read()
-            guard flag <= 1 else { throw .reserved(at: start) }
-            let outcome = Origins.Outcome(
-                sequence: sequence,
-                position: position,
-                result: try reader.readBlob(limit: ConsensusLimits.resultBytes),
-                isRefused: flag == 1
-            )
-            if let last = outcomes.last, last.sequence >= outcome.sequence {
-                throw .invalid(at: start)
-            }
-            outcomes.append(outcome)
-        }
+        origin = try Origin(nodeID: reader.take(), incarnation: reader.take())
+        (acknowledgedUpTo, touched) = try (reader.take(), reader.take())
+        outcomes = try reader.take(atMost: ConsensusLimits.results) { $0.sequence < $1.sequence }
     }
 }
 
-extension Origins.Record {
-    init(origin: Origin, acknowledgedUpTo: UInt64, touched: Position) {
-        self.init(origin: origin)
-        self.acknowledgedUpTo = acknowledgedUpTo
-        self.touched = touched
+extension Origins.Outcome: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(sequence, position, isRefused, result) }
+
+    init(reading reader: inout ByteReader) throws(WireError) {
+        (sequence, position, isRefused) = try (reader.take(), reader.take(), reader.take())
+        result = try reader.readBlob(limit: ConsensusLimits.resultBytes)
     }
 }

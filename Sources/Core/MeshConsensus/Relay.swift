@@ -23,11 +23,7 @@ extension Message {
         /// inner message.
         func signedBytes(genesis: Digest) -> [UInt8] {
             var writer = ByteWriter(capacity: 64 + inner.count)
-            writer.write(genesis)
-            writer.write(origin)
-            writer.write(target)
-            writer.write(counter)
-            writer.write(UInt8(isDeaf ? 1 : 0))
+            writer.put(genesis, origin, target, counter, isDeaf)
             writer.write(inner)
             return writer.bytes
         }

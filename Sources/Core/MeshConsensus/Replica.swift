@@ -27,13 +27,8 @@ struct Replica: Sendable {
     }
 
     func isBuried(_ tag: UInt64) -> Bool {
-        var low = 0
-        var high = tombstones.count
-        while low < high {
-            let middle = (low + high) / 2
-            if tombstones[middle] < tag { low = middle + 1 } else { high = middle }
-        }
-        return low < tombstones.count && tombstones[low] == tag
+        let place: Int = tombstones.partitionPoint { $0 >= tag }
+        return place < tombstones.count && tombstones[place] == tag
     }
 
     /// Whether a view entry loses members that did not leave.
@@ -62,8 +57,7 @@ struct Replica: Sendable {
         case .command(let command):
             // A command that is known, or whose origin left, changes nothing.
             guard !knows(command.origin, command.sequence),
-                let member = view?.member(origin: command.origin),
-                !isBuried(member.process.tag)
+                let member = view?.member(origin: command.origin), !isBuried(member.process.tag)
             else { return .none }
             guard entry.isVerified || verify(command) else {
                 origins.note(
@@ -73,11 +67,7 @@ struct Replica: Sendable {
                 return .badSignature(command)
             }
             guard !command.requiresPrimary else {
-                let isKept = keepUnconfirmed(
-                    command,
-                    tag: member.process.tag,
-                    at: entry.position
-                )
+                let isKept = keepUnconfirmed(command, tag: member.process.tag, at: entry.position)
                 return isKept ? .unconfirmed(command) : .none
             }
             return .command(command, perform(command, at: entry.position))
@@ -86,9 +76,7 @@ struct Replica: Sendable {
 
     /// The effect of a genuine command; answers with its result.
     mutating func perform(_ command: Command, at position: Position) -> [UInt8] {
-        let result = Array(
-            machine.apply(command, at: position).prefix(ConsensusLimits.resultBytes)
-        )
+        let result = Array(machine.apply(command, at: position).prefix(ConsensusLimits.resultBytes))
         origins.note(
             .init(sequence: command.sequence, position: position, result: result),
             of: command
@@ -120,16 +108,7 @@ struct Replica: Sendable {
         if let old, let place = lineage.lastIndex(where: { $0.epoch == old.epoch }) {
             lineage[place].until = entry.position.index - 1
         }
-        lineage.append(
-            LineageView(
-                epoch: next.epoch,
-                index: entry.position.index,
-                hash: entry.hash,
-                until: .max,
-                parents: next.parents,
-                tags: next.tags
-            )
-        )
+        lineage.append(LineageView(next, entry: entry))
         trimLineage()
         origins.trimAbsent(next)
         machine.install(next, departed: next.departed, at: entry.position)
@@ -191,22 +170,8 @@ struct Replica: Sendable {
 extension Replica {
     func snapshot(genesis: Digest) -> [UInt8] {
         var writer = ByteWriter(capacity: 4096)
-        writer.write(UInt8(1))
-        writer.write(genesis)
-        writer.write(applied)
-        writer.write(appliedHash)
-        writer.write(primaryEnd)
-        writer.write(UInt8(view == nil ? 0 : 1))
-        if let view { writer.write(view) }
-        writer.writeCount(lineage.count)
-        for view in lineage { view.encode(into: &writer) }
-        writer.writeCount(tombstones.count)
-        for tag in tombstones { writer.write(tag) }
-        writer.writeCount(estranged.count)
-        for process in estranged { writer.write(process) }
-        origins.encode(into: &writer)
-        writer.writeCount(unconfirmed.count)
-        for waiting in unconfirmed { waiting.encode(into: &writer) }
+        writer.put(UInt8(1), genesis, applied, appliedHash, primaryEnd, view, lineage)
+        writer.put(tombstones, estranged, origins.records, unconfirmed)
         let state = machine.snapshot()
         writer.write(UInt32(state.count))
         writer.write(state)
@@ -214,32 +179,20 @@ extension Replica {
     }
 
     /// Restores a replica on a pristine machine; throws unless every byte is as it should be.
-    init(
-        restoring bytes: [UInt8],
-        machine: any StateMachine,
-        genesis: Digest
-    ) throws(WireError) {
+    init(restoring bytes: [UInt8], machine: any StateMachine, genesis: Digest) throws(WireError) {
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
         guard version == 1 else { throw .unknownType(version, at: 0) }
         let named: Digest = try reader.read()
         guard named == genesis else { throw .invalid(at: 1) }
         self.init(machine: machine, genesis: genesis)
-        applied = try reader.readPosition()
-        appliedHash = try reader.read()
-        primaryEnd = try reader.readPosition()
-        let flag: UInt8 = try reader.read()
-        guard flag <= 1 else { throw .reserved(at: reader.offset) }
-        if flag == 1 { view = try reader.readView() }
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.lineage)) {
-            lineage.append(try LineageView(reading: &reader))
-        }
-        tombstones = try reader.readAscendingTags(limit: ConsensusLimits.tombstones)
-        estranged = try reader.readProcesses(limit: ConsensusLimits.estranged)
+        (applied, appliedHash) = try (reader.take(), reader.take())
+        (primaryEnd, view) = try (reader.take(), reader.take())
+        lineage = try reader.take(atMost: ConsensusLimits.lineage)
+        tombstones = try reader.take(atMost: ConsensusLimits.tombstones, where: <)
+        estranged = try reader.take(atMost: ConsensusLimits.estranged)
         origins = try Origins(reading: &reader)
-        for _ in 0..<(try reader.readCount(limit: ConsensusLimits.unconfirmed)) {
-            unconfirmed.append(try Unconfirmed(reading: &reader))
-        }
+        unconfirmed = try reader.take(atMost: ConsensusLimits.unconfirmed)
         let length: UInt32 = try reader.read()
         guard length <= UInt32(ConsensusLimits.snapshotBytes) else {
             throw .overLimit(UInt64(length), at: reader.offset)

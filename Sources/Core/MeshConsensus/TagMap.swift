@@ -51,13 +51,5 @@ struct TagMap<Value: Sendable>: Sendable {
         return place < tags.count && tags[place] == tag ? place : nil
     }
 
-    private func lowerBound(_ tag: UInt64) -> Int {
-        var low = 0
-        var high = tags.count
-        while low < high {
-            let middle = (low + high) / 2
-            if tags[middle] < tag { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
+    private func lowerBound(_ tag: UInt64) -> Int { tags.partitionPoint { $0 >= tag } }
 }

@@ -12,19 +12,12 @@ struct Unconfirmed: Hashable, Sendable {
     var command: Command
 }
 
-extension Unconfirmed {
-    func encode(into writer: inout ByteWriter) {
-        writer.write(position)
-        writer.write(tag)
-        command.encode(into: &writer)
-    }
+extension Unconfirmed: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(position, tag, command) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        position = try reader.readPosition()
-        tag = try reader.read()
-        let start = reader.offset
-        command = try Command(reading: &reader)
-        guard command.requiresPrimary else { throw .invalid(at: start) }
+        (position, tag, command) = try (reader.take(), reader.take(), reader.take())
+        guard command.requiresPrimary else { throw .invalid(at: reader.offset) }
     }
 }
 

@@ -1,4 +1,4 @@
-package import MeshWire
+import MeshWire
 
 // A view, little-endian: epoch 16 · start epoch and index 24 · startHash 32 · flags u8 (1 primary,
 // 2 forced) · members: count, then process 48, ability u8, joined 24 each · departed: count,
@@ -6,160 +6,62 @@ package import MeshWire
 // 2 forced, 4 durable), tags each.
 // A process: NodeID 32 · incarnation u64 · tag u64.
 
-extension ByteWriter {
-    /// Appends a process: 48 bytes.
-    package mutating func write(_ process: ProcessID) {
-        write(process.nodeID)
-        write(process.incarnation)
-        write(process.tag)
-    }
+extension ProcessID: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(nodeID, incarnation, tag) }
 
-    /// Appends a member: 73 bytes.
-    package mutating func write(_ member: Member) {
-        write(member.process)
-        write(member.ability)
-        write(member.joined)
-    }
-
-    /// Appends a configuration.
-    package mutating func write(_ configuration: PrimaryConfiguration) {
-        write(configuration.epoch)
-        let flags: UInt8 = (configuration.isCommitted ? 1 : 0) | (configuration.isForced ? 2 : 0)
-        write(flags | (configuration.isDurable ? 4 : 0))
-        writeCount(configuration.tags.count)
-        for tag in configuration.tags { write(tag) }
-    }
-
-    /// Appends a view.
-    package mutating func write(_ view: View) {
-        write(view.epoch)
-        write(view.start)
-        write(view.startHash)
-        write(UInt8((view.primary ? 1 : 0) | (view.forced ? 2 : 0)))
-        writeCount(view.members.count)
-        for member in view.members { write(member) }
-        writeCount(view.departed.count)
-        for process in view.departed { write(process) }
-        writeCount(view.parents.count)
-        for parent in view.parents { write(parent) }
-        writeCount(view.required.count)
-        for configuration in view.required { write(configuration) }
+    init(reading reader: inout ByteReader) throws(WireError) {
+        try self.init(nodeID: reader.take(), incarnation: reader.take(), tag: reader.take())
     }
 }
 
-extension ByteReader {
-    /// Reads a process.
-    @_lifetime(self: copy self)
-    package mutating func readProcess() throws(WireError) -> ProcessID {
-        ProcessID(nodeID: try read(), incarnation: try read(), tag: try read())
+extension Member: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(process, ability, joined) }
+
+    init(reading reader: inout ByteReader) throws(WireError) {
+        try self.init(process: reader.take(), ability: reader.take(), joined: reader.take())
     }
 
-    /// Reads a member.
-    @_lifetime(self: copy self)
-    package mutating func readMember() throws(WireError) -> Member {
-        Member(process: try readProcess(), ability: try read(), joined: try readPosition())
-    }
-
-    /// Reads members; throws unless they stand in rank order with no tag twice.
-    @_lifetime(self: copy self)
-    package mutating func readMembers() throws(WireError) -> [Member] {
-        let start = offset
-        let count = try readCount(limit: Limits.members)
-        var members: [Member] = []
-        members.reserveCapacity(count)
-        for _ in 0..<count {
-            let member = try readMember()
-            if let last = members.last, !Member.outranks(last, member) {
-                throw .invalid(at: start)
-            }
-            if members.contains(where: { $0.process.tag == member.process.tag }) {
-                throw .invalid(at: start)
-            }
-            members.append(member)
+    /// Reads members, and throws unless they are in rank order and their tags differ.
+    static func readList(_ reader: inout ByteReader) throws(WireError) -> [Member] {
+        let start: Int = reader.offset
+        let members: [Member] = try reader.take(atMost: Limits.members, where: outranks)
+        guard Set(members.map(\.process.tag)).count == members.count else {
+            throw .invalid(at: start)
         }
         return members
     }
+}
 
-    /// Reads a list of tags, at most a room's members.
-    @_lifetime(self: copy self)
-    package mutating func readTags() throws(WireError) -> [UInt64] {
-        let count = try readCount(limit: Limits.members)
-        var tags: [UInt64] = []
-        for _ in 0..<count { tags.append(try read()) }
-        return tags
+extension PrimaryConfiguration: WireValue {
+    func encode(into writer: inout ByteWriter) {
+        let flags: UInt8 = (isCommitted ? 1 : 0) | (isForced ? 2 : 0) | (isDurable ? 4 : 0)
+        writer.put(epoch, flags, tags)
     }
 
-    /// Reads a list of tags, at most `limit`; throws unless they ascend.
-    @_lifetime(self: copy self)
-    package mutating func readAscendingTags(limit: Int) throws(WireError) -> [UInt64] {
-        var tags: [UInt64] = []
-        for _ in 0..<(try readCount(limit: limit)) {
-            let tag: UInt64 = try read()
-            if let last = tags.last, last >= tag { throw .invalid(at: offset) }
-            tags.append(tag)
-        }
-        return tags
+    init(reading reader: inout ByteReader) throws(WireError) {
+        let (epoch, flags): (Epoch, UInt8) = try (reader.take(), reader.takeFlags(7))
+        (self.epoch, tags) = (epoch, try reader.take(atMost: Limits.members))
+        (isCommitted, isForced, isDurable) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
+    }
+}
+
+extension View: WireValue {
+    func encode(into writer: inout ByteWriter) {
+        let flags: UInt8 = (primary ? 1 : 0) | (forced ? 2 : 0)
+        writer.put(epoch, start, startHash, flags, members, departed, parents, required)
     }
 
-    /// Reads a list of processes, at most `limit`.
-    @_lifetime(self: copy self)
-    package mutating func readProcesses(limit: Int) throws(WireError) -> [ProcessID] {
-        let count = try readCount(limit: limit)
-        var processes: [ProcessID] = []
-        for _ in 0..<count { processes.append(try readProcess()) }
-        return processes
-    }
-
-    /// Reads a list of epochs, at most `limit`.
-    @_lifetime(self: copy self)
-    package mutating func readEpochs(limit: Int) throws(WireError) -> [Epoch] {
-        let count = try readCount(limit: limit)
-        var epochs: [Epoch] = []
-        for _ in 0..<count { epochs.append(try readEpoch()) }
-        return epochs
-    }
-
-    /// Reads a list of configurations, at most ``ConsensusLimits/requiredConfigurations``.
-    @_lifetime(self: copy self)
-    package mutating func readConfigurations() throws(WireError) -> [PrimaryConfiguration] {
-        let count = try readCount(limit: ConsensusLimits.requiredConfigurations)
-        var configurations: [PrimaryConfiguration] = []
-        for _ in 0..<count {
-            let epoch = try readEpoch()
-            let start = offset
-            let flags: UInt8 = try read()
-            guard flags & ~7 == 0 else { throw .reserved(at: start) }
-            configurations.append(
-                PrimaryConfiguration(
-                    epoch: epoch,
-                    tags: try readTags(),
-                    isCommitted: flags & 1 != 0,
-                    isForced: flags & 2 != 0
-                )
-            )
-            configurations[configurations.count - 1].isDurable = flags & 4 != 0
-        }
-        return configurations
-    }
-
-    /// Reads a view.
-    @_lifetime(self: copy self)
-    package mutating func readView() throws(WireError) -> View {
-        let epoch = try readEpoch()
-        let start = try readPosition()
-        let startHash: Digest = try read()
-        let place = offset
-        let flags: UInt8 = try read()
-        guard flags & ~3 == 0 else { throw .reserved(at: place) }
-        guard start.epoch == epoch else { throw .invalid(at: 16) }
-        let members = try readMembers()
-        guard !members.isEmpty else { throw .invalid(at: place) }
-        return View(
+    init(reading reader: inout ByteReader) throws(WireError) {
+        let (epoch, start): (Epoch, Position) = try (reader.take(), reader.take())
+        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(3))
+        let members: [Member] = try Member.readList(&reader)
+        guard start.epoch == epoch, !members.isEmpty else { throw .invalid(at: reader.offset) }
+        try self.init(
             epoch: epoch,
             members: members,
-            departed: try readProcesses(limit: Limits.members * 2),
-            parents: try readEpochs(limit: ConsensusLimits.parents),
-            required: try readConfigurations(),
+            departed: reader.take(atMost: Limits.members * 2),
+            parents: reader.take(atMost: ConsensusLimits.parents),
+            required: reader.take(atMost: ConsensusLimits.requiredConfigurations),
             start: start,
             startHash: startHash,
             primary: flags & 1 != 0,

@@ -17,11 +17,10 @@ import Testing
         var election = Election(now: context.now)
         let (high, low) = (Epoch(counter: 5, proposer: 2), Epoch(counter: 4, proposer: 2))
         for (epoch, hasLeader) in [(high, true), (high, false), (high, false), (low, false)] {
+            let status = Election.Status(hasLiveLeader: hasLeader, prefersQuorum: false)
             _ = election.receive(
-                Self.prepare,
-                of: epoch,
-                from: peer(2),
-                hasLiveLeader: hasLeader,
+                Inbound(.prepare(Self.prepare), from: 2, in: epoch),
+                status,
                 &context
             )
         }
@@ -49,26 +48,18 @@ import Testing
         var (context, voter) = (
             Context.fixture(me: 2, policy: .majority), Context.fixture(me: 3, policy: .majority)
         )
-        let base = voter.log.chain.headHash
         voter.log.sequence(.command(command(1, of: 1)))
         var election = Election(now: context.now)
         let members = Array(try #require(context.view).members.dropFirst())
         _ = election.propose(Proposal(.suspicion, members: members, context), &context)
         #expect(context.takeSent() == ["prepare>3", "prepare>1"])
         let epoch = context.log.promised
-        #expect(
-            election.receive(Message.Promise(voter), of: epoch, from: peer(3), &context).isEmpty
-        )
+        let status = Election.Status(hasLiveLeader: false, prefersQuorum: false)
+        let promise = Inbound(.promise(Message.Promise(voter)), from: 3, in: epoch)
+        #expect(election.receive(promise, status, &context).isEmpty)
         #expect(context.takeSent() == ["fetch>3"])
-        let batch = Message.Append(
-            previous: 1,
-            previousHash: base,
-            commit: 1,
-            entries: voter.log.entries(from: 2, through: 2, budget: 900)
-        )
-        guard
-            case .lead(let install, _)? = election.receive(fetched: batch, from: peer(3), &context)
-                .last
+        let entries = Inbound(.entries(try #require(voter.log.batch(2...2, budget: 900))), from: 3)
+        guard case .lead(let install, _)? = election.receive(entries, status, &context).last
         else { throw Unexpected() }
         #expect(install.previousHash == voter.log.chain.headHash)
         #expect(install.view?.tags == [2, 3])

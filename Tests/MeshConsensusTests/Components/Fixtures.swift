@@ -12,6 +12,13 @@ func command(_ sequence: UInt64, of tag: UInt64, level: WriteLevel = .majority) 
     Command(type: 1, level: level, origin: Origin(peer(tag)), sequence: sequence, payload: [1])
 }
 
+extension Inbound {
+    init(_ message: Message, from tag: UInt64, in epoch: Epoch = .zero, flags: UInt16 = 0) {
+        let header = MessageHeader(flags: flags, sender: tag, receiver: 0, epoch: epoch, roomTag: 0)
+        self.init(message: message, header: header, sender: peer(tag))
+    }
+}
+
 extension Context {
     /// The context of process `me` in a committed primary view of `1...count` that process 1 leads.
     static func fixture(

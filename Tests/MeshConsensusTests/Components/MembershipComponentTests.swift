@@ -23,7 +23,6 @@ import Testing
         source.connect(4)
         learner.connect(1)
         var (server, joiner) = (SnapshotServer(), Joiner(now: learner.now))
-        let header = MessageHeader(sender: 1, receiver: 4, epoch: source.log.epoch, roomTag: 0)
         joiner.add(peer(1), now: learner.now)
         joiner.askNext(&learner)
         for _ in 0..<4 {
@@ -34,7 +33,7 @@ import Testing
                 }
             }
             for (_, message) in source.takeMessages().reversed() {
-                _ = joiner.receive(message, header: header, from: peer(1), &learner)
+                _ = joiner.receive(Inbound(message, from: 1, in: source.log.epoch), &learner)
             }
         }
         #expect(learner.log.appliedHash == source.log.appliedHash)
@@ -49,13 +48,7 @@ import Testing
         joiner.add(peer(1), now: context.now)
         joiner.askNext(&context)
         for tag in 1..<100 as Range<UInt64> {
-            let header = MessageHeader(sender: tag, receiver: 200, epoch: .zero, roomTag: 0)
-            _ = joiner.receive(
-                .offer(.redirect(peer(tag + 1))),
-                header: header,
-                from: peer(tag),
-                &context
-            )
+            _ = joiner.receive(Inbound(.offer(.redirect(peer(tag + 1))), from: tag), &context)
         }
         #expect(joiner.isLearning(from: peer(100)))
         #expect(!joiner.knows(peer(50)))
@@ -136,11 +129,8 @@ import Testing
         for turn in 0..<6 {
             let (from, to) = (turn % 2, 1 - turn % 2)
             for (_, message) in sides[from].takeMessages() {
-                if case .mergeOffer(let offer) = message {
-                    negotiators[to].receive(offer, from: sides[from].me, status, &sides[to])
-                } else if case .branch(let branch) = message,
-                    let proposal = negotiators[to].receive(branch, from: sides[from].me, &sides[to])
-                {
+                let inbound = Inbound(message, from: sides[from].me.tag)
+                if let proposal = negotiators[to].receive(inbound, status, &sides[to]) {
                     proposals.append(proposal)
                 }
             }
@@ -160,8 +150,10 @@ import Testing
             context.log.sequence(.command(command(sequence, of: 2)))
         }
         context.commitAll()
-        let kept = context.log.entries(from: 2, through: 2, budget: 900)
-        let lost = context.log.discard(after: 1, for: DiscardTracker.Branch(entries: kept))
+        var kept = context.log.chain
+        kept.truncate(after: 2)
+        let install = Message.Install(previous: .zero, previousHash: .zero, entry: kept.entries[0])
+        let lost = context.log.discard(after: 1, for: .init(install: install, log: kept))
         #expect(lost.map(\.command.sequence) == [2])
         #expect(lost.allSatisfy { $0.isCommitted })
     }

@@ -25,18 +25,19 @@ import Testing
     func indirectProbe() throws {
         var context = Context.fixture(me: 2)
         var monitor = PeerMonitor(now: context.now)
-        let request = Probing.probe(of: 1, nonce: 77, context)
-        monitor.receiveRequest(request, from: peer(3), &context)
+        let request = Inbound(.probeRequest(Probing.probe(of: 1, nonce: 77, context)), from: 3)
+        monitor.receive(request, hasQuorum: nil, &context)
         guard case .probe(let probe)? = context.takeMessages().first?.message else {
             throw Unexpected()
         }
-        #expect(monitor.receiveAnswer(probe, from: peer(1), isRelayed: false, &context) == false)
+        let reply = Inbound(.probeAnswer(probe), from: 1)
+        #expect(monitor.receive(answer: probe, reply, &context) == false)
         guard case (3, .probeAnswer(let answer))? = context.takeMessages().first else {
             throw Unexpected()
         }
         #expect(answer.nonce == 77)
 
-        monitor.receiveRequest(request, from: peer(3), &context)
+        monitor.receive(request, hasQuorum: nil, &context)
         context.pass(60)
         monitor.tick(&context)
         #expect(context.takeSent() == ["probe>1", "probeFailure>3"])
@@ -75,11 +76,13 @@ import Testing
     func replay() {
         var context = Context.fixture(me: 2)
         var router = RelayRouter(now: context.now)
-        var relay = Message.Relay(origin: 1, target: 2, counter: 5, isDeaf: false, inner: [])
+        let header = MessageHeader(sender: 1, receiver: 2, epoch: .zero, roomTag: 0)
+        let inner = Message.readIndex(nonce: 1).encoded(header)
+        var relay = Message.Relay(origin: 1, target: 2, counter: 5, isDeaf: false, inner: inner)
         var origins = [router.receive(relay, from: peer(3), &context)]
         relay.signature = [1]
         origins += (0..<2).map { _ in router.receive(relay, from: peer(3), &context) }
-        #expect(origins == [nil, peer(1), nil])
+        #expect(origins.map { $0?.sender } == [nil, peer(1), nil])
     }
 
     @Test("a signed head that contradicts the log costs the leader its trust")

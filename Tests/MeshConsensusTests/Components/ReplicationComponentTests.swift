@@ -10,11 +10,7 @@ import Testing
         let install = Message.Install(previous: .zero, previousHash: view.startHash, entry: entry)
         var leader = Leader(view, install: install, outside: [], &context)
         for member in view.members.dropFirst() {
-            _ = leader.receiveInstalled(
-                .init(index: 1, hash: entry.hash),
-                from: member.process,
-                &context
-            )
+            _ = leader.receiveInstalled(1, hash: entry.hash, from: member.process, &context)
         }
         _ = context.takeSent()
         return leader
@@ -49,7 +45,7 @@ import Testing
                 previous: index,
                 previousHash: hash,
                 commit: 3,
-                entries: source.log.entries(from: index + 1, through: 3, budget: 900)
+                entries: source.log.batch(index + 1...3, budget: 900)?.entries ?? []
             )
         }
         var follower = Follower(now: context.now)
@@ -124,7 +120,7 @@ import Testing
     func reads() {
         var queue = ReadQueue()
         let added = [(1, 5), (1, 6), (2, 6)].map {
-            queue.add(.init(process: nil, nonce: $0, position: .zero, heartbeat: $1))
+            queue.add(.init(process: nil, nonce: $0, at: .zero, heartbeat: $1))
         }
         #expect(added == [true, false, true])
         #expect(queue.take { $0 <= 5 }.map(\.nonce) == [1])
@@ -135,7 +131,9 @@ import Testing
     func freeze() throws {
         var context = Context.fixture(me: 1, count: 1)
         var pipeline = CommandPipeline(now: context.now)
-        pipeline.lead(try leader(&context), &context)
+        let (view, entry) = (try #require(context.view), try #require(context.log.chain[1]))
+        let install = Message.Install(previous: .zero, previousHash: view.startHash, entry: entry)
+        pipeline.lead(view, install: install, outside: [], &context)
         _ = try pipeline.enqueue(command(1, of: 1), context)
         pipeline.isFrozen = true
         pipeline.tickRequests(&context)

@@ -48,7 +48,7 @@ struct Candidate: Sendable {
     mutating func resume(now: Instant) { phaseSince = now }
 
     /// Resends what is due; `wanted` is the epoch that a pre-vote asks about.
-    mutating func tick(wanted: Epoch, prefersQuorum: Bool, _ context: inout Context) -> Step {
+    mutating func tick(_ wanted: Epoch, prefersQuorum: Bool, _ context: inout Context) -> Step {
         switch phase {
         case .prevoting: return prevote(wanted, prefersQuorum: prefersQuorum, &context)
         case .preparing: return collectPromises(&context)
@@ -67,14 +67,16 @@ struct Candidate: Sendable {
     mutating func receive(
         _ vote: Message.Would,
         from process: ProcessID,
-        prefersQuorum: Bool,
+        _ status: Election.Status,
         _ context: Context
     ) -> Step? {
         guard phase == .prevoting else { return .wait }
         if vote.yes {
             guard proposal.asked.contains(process) else { return .wait }
             if !prevotes.contains(process.tag) { prevotes.append(process.tag) }
-        } else if vote.lastView == context.view?.epoch || prefersQuorum && vote.lastView != .zero {
+        } else if vote.lastView == context.view?.epoch
+            || status.prefersQuorum && vote.lastView != .zero
+        {
             return .yield
         } else if proposal.needsMajority(context), vote.lastView > context.log.epoch {
             return .rejoin(via: process)
@@ -112,11 +114,8 @@ struct Candidate: Sendable {
         // The suspected leader is asked too, and may object.
         for process in awaited + [context.view?.leader].compactMap(\.self)
         where process != context.me {
-            context.send(
-                .prevote(listedIn: context.log.epoch(listingPredecessorOf: process)),
-                to: process,
-                epoch: wanted
-            )
+            let listedIn: Epoch = context.log.epoch(listingPredecessorOf: process)
+            context.send(.prevote(listedIn: listedIn), to: process, epoch: wanted)
         }
         return .wait
     }
@@ -266,11 +265,7 @@ struct Candidate: Sendable {
     private mutating func fetch(from source: ProcessID, _ context: inout Context) -> Step {
         guard let fetched else { return .wait }
         resendAt = context.now + context.timeout(.logFetchResend, for: source)
-        context.send(
-            .fetch(from: fetched.head + 1, previousHash: fetched.headHash),
-            to: source,
-            epoch: epoch
-        )
+        context.send(.fetch(after: fetched), to: source, epoch: epoch)
         return .wait
     }
 

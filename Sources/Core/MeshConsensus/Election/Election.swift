@@ -13,6 +13,14 @@ struct Election: Sendable {
         case lead(Message.Install, Proposal)
     }
 
+    /// What the rest of the process knows.
+    struct Status {
+        /// Whether a leader with a quorum holds this process, so that it vetoes other proposals.
+        let hasLiveLeader: Bool
+        /// Whether it has restarted, and would rather wait for a quorum than start a branch.
+        let prefersQuorum: Bool
+    }
+
     private(set) var promisedAt: Instant
     /// When this process campaigns, if it still suspects its leader then.
     private(set) var campaignAt: Instant?
@@ -81,10 +89,8 @@ struct Election: Sendable {
         }
         let rank: Int =
             context.view?.tags.filter { $0 != leader.tag }.firstIndex(of: context.me.tag) ?? 0
-        let stagger: Duration = max(
-            context.configuration.stagger,
-            context.peers.roundTripTimeout(leader.tag) / 2
-        )
+        let oneWay: Duration = context.peers.roundTripTimeout(leader.tag) / 2
+        let stagger: Duration = max(context.configuration.stagger, oneWay)
         let step: Duration = min(stagger, Timeout.longestStagger) + context.slack(leader.tag) / 2
         let turn: Instant = campaignAt ?? context.now + step * rank
         campaignAt = context.now < turn ? turn : nil
@@ -110,68 +116,46 @@ struct Election: Sendable {
 
     mutating func tick(prefersQuorum: Bool, _ context: inout Context) -> [Action] {
         let wanted: Epoch = Epoch(counter: highestCounter &+ 1, proposer: context.me.tag)
-        return run(
-            candidate?.tick(wanted: wanted, prefersQuorum: prefersQuorum, &context),
-            &context
-        )
-    }
-
-    mutating func receive(
-        _ vote: Message.Would,
-        for epoch: Epoch,
-        from process: ProcessID,
-        prefersQuorum: Bool,
-        _ context: inout Context
-    ) -> [Action] {
-        observe(vote.promised)
-        guard epoch.proposer == context.me.tag else { return [] }
-        guard
-            let step = candidate?.receive(
-                vote,
-                from: process,
-                prefersQuorum: prefersQuorum,
-                context
-            )
-        else { return tick(prefersQuorum: prefersQuorum, &context) }
+        let step: Candidate.Step? = candidate?.tick(wanted, prefersQuorum: prefersQuorum, &context)
         return run(step, &context)
-    }
-
-    mutating func receive(
-        _ promise: Message.Promise,
-        of epoch: Epoch,
-        from process: ProcessID,
-        _ context: inout Context
-    ) -> [Action] {
-        guard candidate?.epoch == epoch else { return [] }
-        return run(candidate?.receive(promise, from: process, &context), &context)
-    }
-
-    mutating func receiveReject(
-        of epoch: Epoch,
-        promised: Epoch,
-        isVeto: Bool,
-        from process: ProcessID,
-        _ context: inout Context
-    ) -> [Action] {
-        guard !isTooHigh(promised) else { return [] }
-        observe(promised)
-        guard candidate?.epoch == epoch else { return [] }
-        return run(candidate?.receiveReject(isVeto: isVeto, from: process, &context), &context)
     }
 
     func isFetching(from process: ProcessID) -> Bool {
         candidate?.isFetching(from: process) == true
     }
 
-    /// Takes entries from the promiser with the best log, or `nil` if that does not continue this one.
+    /// Takes a message of an election, or an answer of the promiser whose log is being fetched.
     mutating func receive(
-        fetched batch: Message.Append?,
-        from process: ProcessID,
+        _ inbound: Inbound,
+        _ status: Status,
         _ context: inout Context
     ) -> [Action] {
-        assert(isFetching(from: process))
-        guard let batch else { return run(candidate?.diverge(from: process, &context), &context) }
-        return run(candidate?.receive(batch, from: process, &context), &context)
+        let (epoch, process): (Epoch, ProcessID) = (inbound.epoch, inbound.sender)
+        var step: Candidate.Step?
+        switch inbound.message {
+        case .prevote(let listedIn):
+            context.log.recall(listedIn)
+            if epoch.proposer == process.tag { vote(on: inbound, status, &context) }
+        case .prepare(let prepare) where epoch.proposer == process.tag:
+            return promise(prepare, inbound, status, &context) ? [.stopInstalling] : []
+        case .would(let vote):
+            context.log.recall(vote.listedIn)
+            observe(vote.promised)
+            guard epoch.proposer == context.me.tag else { break }
+            step = candidate?.receive(vote, from: process, status, context)
+            if step == nil { return tick(prefersQuorum: status.prefersQuorum, &context) }
+        case .promise(let promise) where candidate?.epoch == epoch:
+            step = candidate?.receive(promise, from: process, &context)
+        case .reject(let promised, let isVeto) where !isTooHigh(promised):
+            observe(promised)
+            guard candidate?.epoch == epoch else { break }
+            step = candidate?.receiveReject(isVeto: isVeto, from: process, &context)
+        case .entries(let batch): step = candidate?.receive(batch, from: process, &context)
+        // A snapshot is offered if the promiser's log does not continue this one.
+        case .offer: step = candidate?.diverge(from: process, &context)
+        default: break
+        }
+        return run(step, &context)
     }
 
     private mutating func run(_ step: Candidate.Step?, _ context: inout Context) -> [Action] {
@@ -198,20 +182,15 @@ struct Election: Sendable {
 
     // MARK: Voting
 
-    mutating func receivePrevote(
-        for epoch: Epoch,
-        from process: ProcessID,
-        hasLiveLeader: Bool,
-        _ context: inout Context
-    ) {
-        guard epoch.proposer == process.tag else { return }
+    private mutating func vote(on inbound: Inbound, _ status: Status, _ context: inout Context) {
+        let process: ProcessID = inbound.sender
         // A view that a learner promised and never installed may list it, and then needs its vote.
         let isVoter: Bool =
             context.role != .joining
             || context.log.policy.isMajority && context.log.promised != .zero
                 && context.now >= installDeadline(context)
         // A leader asks when its view cannot commit, and its followers must not hold it there.
-        let isGranted: Bool = isVoter && (!hasLiveLeader || process == context.view?.leader)
+        let isGranted: Bool = isVoter && (!status.hasLiveLeader || process == context.view?.leader)
         if isGranted {
             campaignAt = campaignAt.map { max($0, context.now + context.timeout(.courtesy)) }
         }
@@ -221,39 +200,40 @@ struct Election: Sendable {
             listedIn: context.log.epoch(listingPredecessorOf: process),
             promised: context.log.promised
         )
-        context.send(.would(vote), to: process, epoch: epoch)
+        context.send(.would(vote), to: process, epoch: inbound.epoch)
     }
 
-    mutating func receive(
+    /// Answers a PREPARE, and returns whether this process has promised a new epoch.
+    private mutating func promise(
         _ prepare: Message.Prepare,
-        of epoch: Epoch,
-        from process: ProcessID,
-        hasLiveLeader: Bool,
+        _ inbound: Inbound,
+        _ status: Status,
         _ context: inout Context
-    ) -> [Action] {
-        guard epoch.proposer == process.tag, prepare.tags.contains(context.me.tag),
-            !context.peers.isDistrusted(process.tag)
-        else { return [] }
+    ) -> Bool {
+        let (epoch, process): (Epoch, ProcessID) = (inbound.epoch, inbound.sender)
+        guard prepare.tags.contains(context.me.tag), !context.peers.isDistrusted(process.tag) else {
+            return false
+        }
         let promised: Epoch = context.log.promised
         guard epoch != promised else {
             reply(to: process, &context)
-            return []
+            return false
         }
         let isOutdated: Bool = !context.log.policy.mayPromise(epoch, promised: promised)
         let hasConsent: Bool =
             process.tag == context.log.epoch.proposer || prepare.proof.contains(context.log.epoch)
-        guard !isOutdated, hasConsent || !hasLiveLeader else {
+        guard !isOutdated, hasConsent || !status.hasLiveLeader else {
             context.send(
                 .reject(promised: promised, isVeto: !isOutdated),
                 to: process,
                 epoch: epoch
             )
-            return []
+            return false
         }
         promise(epoch, &context)
         cancel()
         sendPromise(to: process, &context)
-        return [.stopInstalling]
+        return true
     }
 
     /// Returns the view of a well-formed INSTALL of the promised epoch, and rejects an older one.
@@ -273,14 +253,11 @@ struct Election: Sendable {
                 || install.mergeRecord != nil
                     && install.merge?.position == Position(epoch: epoch, index: start.index + 1)
         else { return nil }
-        if epoch < context.log.promised {
-            context.send(
-                .reject(promised: context.log.promised, isVeto: false),
-                to: process,
-                epoch: epoch
-            )
+        let promised: Epoch = context.log.promised
+        if epoch < promised {
+            context.send(.reject(promised: promised, isVeto: false), to: process, epoch: epoch)
         }
-        return epoch == context.log.promised ? view : nil
+        return epoch == promised ? view : nil
     }
 
     /// Confirms the view, once its entry is on disk.
@@ -310,11 +287,7 @@ struct Election: Sendable {
 
     private mutating func sendPromise(to proposer: ProcessID, _ context: inout Context) {
         if context.log.isPromiseStored {
-            context.send(
-                .promise(Message.Promise(context)),
-                to: proposer,
-                epoch: context.log.promised
-            )
+            context.send(.promise(.init(context)), to: proposer, epoch: context.log.promised)
         } else if exchange(&isReplyOwed, with: true) {
             // The probe's header tells the proposer how long the disk is taking.
             context.sendDirectly(Probing.timedProbe(of: proposer, context), to: proposer)

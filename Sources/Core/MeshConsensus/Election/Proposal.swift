@@ -185,12 +185,8 @@ struct Proposal: Sendable {
         )
         context.log.append(install.entry)
         if let branch {
-            let merge: Entry = BranchMerger(context.log).mergeEntry(
-                branch,
-                winner: context.log.epoch
-            )
-            install.merge = merge
-            context.log.append(merge)
+            install.merge = BranchMerger(context.log).mergeEntry(branch, winner: context.log.epoch)
+            if let merge = install.merge { context.log.append(merge) }
         }
         return install
     }
@@ -227,9 +223,7 @@ struct Proposal: Sendable {
         _ required: [PrimaryConfiguration],
         by tags: [UInt64],
         _ context: Context
-    ) -> Bool {
-        Quorum.isMet(required, by: tags, stale: stale, or: outside, context)
-    }
+    ) -> Bool { Quorum.isMet(required, by: tags, stale: stale, or: outside, context) }
 
     /// Returns what these promisers require together.
     ///
@@ -239,6 +233,23 @@ struct Proposal: Sendable {
             reason == .merge && context.view?.primary == true && context.view?.forced == false
         return tags.flatMap { promises[$0]?.required ?? [] }.filter { !isElected || !$0.isForced }
             .united(promisedBy: tags)
+    }
+}
+
+extension Proposal {
+    /// The view that follows `view` without its leader, which leaves.
+    init(handoverOf view: View, by leader: ProcessID, _ context: Context) {
+        let (rest, gone): ([Member], [ProcessID]) = (
+            view.members.filter { $0.process != leader }, [leader]
+        )
+        self.init(
+            .handover,
+            members: rest,
+            leavers: gone,
+            departed: gone,
+            proof: [view.epoch],
+            context
+        )
     }
 }
 

@@ -68,10 +68,8 @@ enum Quorum {
             .tags ?? view.voters
         let have: Int = lacking.count(where: votes(of: tags, context).contains)
         let isStale: Bool = tags.contains(where: stale.contains) && have * 2 >= lacking.count
-        return .suspended(
-            have: have,
-            need: max(lacking.count / 2 + 1, isStale ? min(have + 1, lacking.count) : 0)
-        )
+        let needed: Int = max(lacking.count / 2 + 1, isStale ? min(have + 1, lacking.count) : 0)
+        return .suspended(have: have, need: needed)
     }
 
     /// Returns a process for each other voter of these configurations.

@@ -69,25 +69,33 @@ struct CatchUp: Sendable {
         return []
     }
 
-    /// Takes an offer; the log must keep the entries up to `protected`.
+    /// Takes an OFFER, ENTRIES or CHUNK; the log must keep the entries up to `protected`.
     mutating func receive(
-        _ offer: Message.Offer,
-        header: MessageHeader,
+        _ inbound: Inbound,
         protected: Position,
         _ context: inout Context
     ) -> [Action] {
-        switch offer {
-        case .refusal(let refusal): return target == nil ? [.refused(refusal)] : []
-        case .redirect(let leader):
-            return target == nil && leader.tag != context.me.tag ? [.redirect(to: leader)] : []
-        case .manifest(let manifest): return receive(manifest, &context)
-        case .delta(let genesis, let index):
+        switch inbound.message {
+        case .entries(let batch): return receive(batch, inbound, &context)
+        case .chunk(let chunk):
+            guard let replica = receive(chunk, &context) else { return [] }
+            guard let target else { return learn(replica, inbound, keeping: protected, &context) }
+            let epoch: Epoch = target.entry.position.epoch
+            if replica.applied.epoch == epoch, replica.view?.epoch == epoch {
+                return [.switchState(to: replica, target, leader: source)]
+            }
+            return stage(Log(after: replica), base: replica, &context)
+        case .offer(.refusal(let refusal)) where target == nil: return [.refused(refusal)]
+        case .offer(.redirect(let leader)) where target == nil && leader.tag != context.me.tag:
+            return [.redirect(to: leader)]
+        case .offer(.manifest(let manifest)): return receive(manifest, &context)
+        case .offer(.delta(let genesis, let index)):
             if target == nil { progressAt = context.now }
             guard genesis == context.log.genesis, phase == .asking else { return [] }
             progressAt = context.now
             let applied: UInt64 = context.log.replica.applied.index
             if target == nil, index < max(applied, protected.index) {
-                return [.diverge(isFork: holdsAllCommitted(header, context))]
+                return [.diverge(isFork: holdsAllCommitted(inbound, context))]
             }
             if index >= applied, let start = context.log.chain.empty(at: index) {
                 return stage(start, base: nil, &context)
@@ -96,14 +104,15 @@ struct CatchUp: Sendable {
                 let checkpoint = context.log.checkpoints.last(where: { $0.applied.index == index })
             else { return [] }
             return stage(Log(after: checkpoint), base: checkpoint, &context)
+        default: return []
         }
     }
 
     // MARK: Entries
 
-    mutating func receive(
+    private mutating func receive(
         _ batch: Message.Append,
-        header: MessageHeader,
+        _ inbound: Inbound,
         _ context: inout Context
     ) -> [Action] {
         // Entries that follow an INSTALL and continue this log need no offer.
@@ -125,7 +134,7 @@ struct CatchUp: Sendable {
         }
         staged = target == nil ? log.empty(at: log.head) : log
         var actions: [Action] = []
-        if target == nil, !learn(log.entries, header: header, actions: &actions, &context) {
+        if target == nil, !learn(log.entries, inbound, actions: &actions, &context) {
             return actions
         }
         guard log.head > before else { return actions }
@@ -136,14 +145,14 @@ struct CatchUp: Sendable {
     /// Writes entries into a learner's log, and returns whether the catch-up goes on.
     private func learn(
         _ entries: [Entry],
-        header: MessageHeader,
+        _ inbound: Inbound,
         actions: inout [Action],
         _ context: inout Context
     ) -> Bool {
         for entry in entries where !context.log.chain.holds(entry.position.index, entry.hash) {
             if entry.position.index <= context.log.head, entry.position.index > context.log.commit {
-                guard mayOverwriteLog(header, context) else {
-                    actions.append(decline(header))
+                guard mayOverwriteLog(inbound, context) else {
+                    actions.append(decline(inbound))
                     return false
                 }
                 context.log.replace(after: entry.position.index - 1, with: [])
@@ -165,23 +174,23 @@ struct CatchUp: Sendable {
     ///
     /// An entry may be committed without this process knowing it. Only an unforced view that is at
     /// least as new as the learner's is sure to contain such entries.
-    private func mayOverwriteLog(_ header: MessageHeader, _ context: Context) -> Bool {
+    private func mayOverwriteLog(_ inbound: Inbound, _ context: Context) -> Bool {
         guard context.log.policy.isMajority, context.role != .joining, let view = context.view,
             !view.forced
         else { return true }
-        return header.flags & MessageHeader.forced == 0 && header.epoch >= view.epoch
+        return !inbound.has(MessageHeader.forced) && inbound.epoch >= view.epoch
     }
 
     /// Keeps the local log: a forced source is merged later, and an outdated one has to catch up itself.
-    private func decline(_ header: MessageHeader) -> Action {
-        header.flags & MessageHeader.forced != 0 ? .diverge(isFork: false) : .cancel
+    private func decline(_ inbound: Inbound) -> Action {
+        inbound.has(MessageHeader.forced) ? .diverge(isFork: false) : .cancel
     }
 
     /// Returns whether a message's sender is in a later view of the one history that this process is in.
-    private func holdsAllCommitted(_ header: MessageHeader, _ context: Context) -> Bool {
-        context.log.policy.isMajority && header.flags & MessageHeader.forced == 0
-            && header.epoch > context.log.epoch
-            && context.view?.forced == false && context.log.replica.view?.forced == false
+    private func holdsAllCommitted(_ inbound: Inbound, _ context: Context) -> Bool {
+        context.log.policy.isMajority && !inbound.has(MessageHeader.forced)
+            && inbound.epoch > context.log.epoch && context.view?.forced == false
+            && context.log.replica.view?.forced == false
     }
 
     private mutating func ask(_ context: inout Context) {
@@ -193,19 +202,18 @@ struct CatchUp: Sendable {
         for state in (isApplied ? [] : [context.log.replica]) + context.log.checkpoints.reversed() {
             heads.append(Message.Head(index: state.applied.index, hash: state.appliedHash))
         }
-        join(
-            heads: context.log.genesis == nil ? [] : Array(heads.prefix(ConsensusLimits.heads)),
-            &context
-        )
+        let count: Int = context.log.genesis == nil ? 0 : ConsensusLimits.heads
+        join(heads: Array(heads.prefix(count)), &context)
     }
 
     private mutating func join(heads: [Message.Head], _ context: inout Context) {
         let policy: UInt8 = PartitionPolicy.demand(context.configuration.policy)
-        request(
-            .join(.init(ability: context.ability, policy: policy, heads: heads)),
-            again: .fetchResend,
-            &context
+        let join: Message.Join = Message.Join(
+            ability: context.ability,
+            policy: policy,
+            heads: heads
         )
+        request(.join(join), again: .fetchResend, &context)
     }
 
     private mutating func stage(_ log: Log, base: Replica?, _ context: inout Context) -> [Action] {
@@ -221,11 +229,7 @@ struct CatchUp: Sendable {
             return []
         }
         if log.head != target.previous.index {
-            request(
-                .fetch(from: log.head + 1, previousHash: log.headHash),
-                again: .fetchResend,
-                &context
-            )
+            request(.fetch(after: log), again: .fetchResend, &context)
         } else if log.headHash != target.previousHash {
             (staged, phase) = (nil, .asking)
         } else {
@@ -245,35 +249,22 @@ struct CatchUp: Sendable {
 
     // MARK: Snapshots
 
-    mutating func receive(
-        _ chunk: Message.Chunk,
-        header: MessageHeader,
-        protected: Position,
-        _ context: inout Context
-    ) -> [Action] {
+    /// Takes a chunk, and returns the snapshot once it is complete.
+    private mutating func receive(_ chunk: Message.Chunk, _ context: inout Context) -> Replica? {
         // The reliable lane loses nothing, so the rest is on its way while any chunk arrives.
-        (progressAt, resendAt) = (
-            context.now, context.now + context.timeout(.chunkResend, for: source)
-        )
-        guard download?.add(chunk) == true else { return [] }
-        guard download?.request == nil else {
+        progressAt = context.now
+        resendAt = context.now + context.timeout(.chunkResend, for: source)
+        guard download?.add(chunk) == true else { return nil }
+        if download?.request != nil {
             requestChunks(&context)
-            return []
-        }
-        guard let replica = download?.restore(for: context.log) else {
+        } else if let replica = download?.restore(for: context.log) {
+            context.statistics.snapshotsTaken += 1
+            return replica
+        } else {
             context.statistics.malformed += 1
             (phase, resendAt) = (.asking, context.now + Timeout.joinRetry)
-            return []
         }
-        context.statistics.snapshotsTaken += 1
-        guard let target else {
-            return learn(replica, header: header, protected: protected, &context)
-        }
-        let epoch: Epoch = target.entry.position.epoch
-        if replica.applied.epoch == epoch, replica.view?.epoch == epoch {
-            return [.switchState(to: replica, target, leader: source)]
-        }
-        return stage(Log(after: replica), base: replica, &context)
+        return nil
     }
 
     private mutating func receive(
@@ -316,8 +307,8 @@ struct CatchUp: Sendable {
     /// Replaces a learner's state, unless that would undo what it has vouched for.
     private mutating func learn(
         _ replica: Replica,
-        header: MessageHeader,
-        protected: Position,
+        _ inbound: Inbound,
+        keeping protected: Position,
         _ context: inout Context
     ) -> [Action] {
         let history: Lineage = Lineage(views: replica.lineage, head: replica.applied.index)
@@ -326,7 +317,7 @@ struct CatchUp: Sendable {
             guard replica.applied.index >= applied.index else {
                 // A state of a later view is never shorter than a history that it continues.
                 let isFork: Bool =
-                    replica.applied.epoch > applied.epoch && holdsAllCommitted(header, context)
+                    replica.applied.epoch > applied.epoch && holdsAllCommitted(inbound, context)
                 return isFork || protected != .zero ? [.diverge(isFork: isFork)] : []
             }
             // What is older than the lineage's record is older than any split that is still open.
@@ -335,10 +326,12 @@ struct CatchUp: Sendable {
                 ? history.covers(protected)
                 : applied == .zero || history.covers(applied)
                     || applied.epoch < replica.lineage.first?.epoch ?? .zero
-            guard isContinued else { return [.diverge(isFork: holdsAllCommitted(header, context))] }
+            guard isContinued else {
+                return [.diverge(isFork: holdsAllCommitted(inbound, context))]
+            }
         }
-        guard mayOverwriteLog(header, context) || history.covers(context.log.chain.headPosition)
-        else { return [decline(header)] }
+        guard mayOverwriteLog(inbound, context) || history.covers(context.log.chain.headPosition)
+        else { return [decline(inbound)] }
         context.log.restore(replica, isLearner: true)
         context.emit(.stateReplaced(replica.applied))
         return [.restored, .learned(context.log.epoch)]

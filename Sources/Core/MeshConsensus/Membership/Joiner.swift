@@ -130,30 +130,14 @@ struct Joiner: Sendable {
     // MARK: Messages
 
     /// Takes an OFFER, ENTRIES or CHUNK.
-    mutating func receive(
-        _ message: Message,
-        header: MessageHeader,
-        from process: ProcessID,
-        _ context: inout Context
-    ) -> [CatchUp.Action] {
-        guard catchUp?.source == process else { return [] }
-        let protected: Position = recovery?.protected ?? .zero
-        switch message {
-        case .offer(let offer):
-            return handle(
-                catchUp?.receive(offer, header: header, protected: protected, &context),
-                &context
-            )
-        case .entries(let batch):
-            return handle(catchUp?.receive(batch, header: header, &context), &context)
-        case .chunk(let chunk) where catchUp?.lacks(chunk) == true:
+    mutating func receive(_ inbound: Inbound, _ context: inout Context) -> [CatchUp.Action] {
+        guard catchUp?.source == inbound.sender else { return [] }
+        if case .chunk(let chunk) = inbound.message {
+            guard catchUp?.lacks(chunk) == true else { return [] }
             lastChunk = context.now
-            return handle(
-                catchUp?.receive(chunk, header: header, protected: protected, &context),
-                &context
-            )
-        default: return []
         }
+        let protected: Position = recovery?.protected ?? .zero
+        return handle(catchUp?.receive(inbound, protected: protected, &context), &context)
     }
 
     /// Does the joiner's part of the actions, and passes them on.

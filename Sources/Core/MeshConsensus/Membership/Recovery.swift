@@ -24,12 +24,8 @@ struct Recovery: Sendable {
 
     /// Returns whether the process would still rather wait than start a branch of its own.
     func prefersQuorum(lastChunk: Instant, _ context: Context) -> Bool {
-        !hasDiverged
-            && context.now
-                < max(
-                    deadline + context.peers.largestSlack * 8,
-                    lastChunk + Timeout.recoveryDownload
-                )
+        let end: Instant = deadline + context.peers.largestSlack * 8
+        return !hasDiverged && context.now < max(end, lastChunk + Timeout.recoveryDownload)
     }
 
     mutating func diverge() { hasDiverged = true }

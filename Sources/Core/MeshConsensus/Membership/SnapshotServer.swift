@@ -12,14 +12,12 @@ struct SnapshotServer: Sendable {
 
     /// Answers a JOIN with the best of its heads that this log holds, or with a snapshot.
     mutating func offer(for join: Message.Join, to process: ProcessID, _ context: inout Context) {
-        let shared: UInt64? = join.heads.filter { context.log.chain.holds($0.index, $0.hash) }.map(
-            \.index
-        ).max()
-        guard let shared else { return offerSnapshot(to: process, &context) }
-        context.send(
-            .offer(.delta(genesis: context.log.genesis ?? .zero, index: shared)),
-            to: process
-        )
+        let held: [Message.Head] = join.heads.filter { context.log.chain.holds($0.index, $0.hash) }
+        guard let index = held.map(\.index).max() else {
+            return offerSnapshot(to: process, &context)
+        }
+        let genesis: Digest = context.log.genesis ?? .zero
+        context.send(.offer(.delta(genesis: genesis, index: index)), to: process)
     }
 
     /// Answers a learner; one that names a single head gets its entries without another round trip.
@@ -103,22 +101,12 @@ struct SnapshotServer: Sendable {
     ) {
         guard head.index < last, context.log.chain.holds(head.index, head.hash) else { return }
         let (first, viewSince): (UInt64, Instant) = (head.index + 1, context.log.viewSince)
-        guard
-            context.updateLink(
-                process.tag,
-                { $0.mayServe(from: first, viewSince: viewSince, now: $1) }
-            ) != false
+        let mayServe: Bool? = context.updateLink(process.tag) {
+            $0.mayServe(from: first, viewSince: viewSince, now: $1)
+        }
+        guard mayServe != false,
+            let batch = context.log.batch(first...last, budget: ConsensusLimits.entriesBytes)
         else { return }
-        let batch: Message.Append = Message.Append(
-            previous: head.index,
-            previousHash: head.hash,
-            commit: context.log.commit,
-            entries: context.log.entries(
-                from: first,
-                through: last,
-                budget: ConsensusLimits.entriesBytes
-            )
-        )
         context.send(.entries(batch), to: process)
     }
 }

@@ -4,10 +4,10 @@ import MeshWire
 struct DiscardTracker: Sendable {
     /// What is known of the branch that replaces the local one.
     struct Branch {
+        let install: Message.Install
         /// Its state, if it came as a snapshot.
-        var replica: Replica?
-        var entries: [Entry] = []
-        var install: Message.Install?
+        var state: Replica?
+        var log: Log?
     }
 
     /// Commands that will run again on the new branch, with their first results unless those were trimmed.
@@ -19,11 +19,12 @@ struct DiscardTracker: Sendable {
         of log: ReplicatedLog,
         for other: Branch
     ) -> [DiscardedEntry] {
-        var records: [MergeRecord] = other.entries.compactMap {
+        let entries: [Entry] = other.log?.entries ?? []
+        var records: [MergeRecord] = entries.compactMap {
             if case .merge(let record) = $0.body { record } else { nil }
         }
-        if let record = other.install?.mergeRecord { records.append(record) }
-        let kept: Set<CommandKey> = Set(other.entries.compactMap(\.command).map(CommandKey.init))
+        if let record = other.install.mergeRecord { records.append(record) }
+        let kept: Set<CommandKey> = Set(entries.compactMap(\.command).map(CommandKey.init))
         // Under the majority policy, an uncommitted command was never answered, and is retried.
         let last: UInt64 = log.policy.isMajority ? log.commit : log.head
         let suffix: [Entry] = log.chain.entries.filter { $0.position.index > fork }
@@ -42,13 +43,13 @@ struct DiscardTracker: Sendable {
                 // It takes effect at its confirmation, and is reported there if it has one.
                 discarded.isCommitted = false
                 if log.replica.isUnconfirmed(key.origin, key.sequence), !kept.contains(key),
-                    other.replica?.knows(key.origin, key.sequence) != true
+                    other.state?.knows(key.origin, key.sequence) != true
                 {
                     lost.append(discarded)
                 }
                 continue
             }
-            let theirs: Origins.Answer = other.replica?.answer(to: key) ?? .unknown
+            let theirs: Origins.Answer = other.state?.answer(to: key) ?? .unknown
             let mine: [UInt8]? = log.replica.answer(to: key).outcome?.result
             // The other branch also confirms a command that was requested before the fork.
             let isShared: Bool =

@@ -17,8 +17,7 @@ struct MergeNegotiator: Sendable {
     init(now: Instant) { backOffUntil = now }
 
     // Inlining this crashes the optimizer of Swift 6.3.
-    @inline(never)
-    var peer: ProcessID? { negotiation?.peer }
+    @inline(never) var peer: ProcessID? { negotiation?.peer }
     var verdict: Negotiation.Verdict? { negotiation?.verdict }
 
     func deadline(_ context: Context) -> Instant {
@@ -56,7 +55,26 @@ struct MergeNegotiator: Sendable {
         if context.now > expiry { fail(&context) } else { negotiation?.tick(&context) }
     }
 
+    /// Takes a message of a negotiation; the loser's branch yields the view that unites both.
     mutating func receive(
+        _ inbound: Inbound,
+        _ status: Status,
+        _ context: inout Context
+    ) -> Proposal? {
+        switch inbound.message {
+        case .mergeOffer(let offer): receive(offer, from: inbound.sender, status, &context)
+        case _ where status.isElecting || peer != inbound.sender: break
+        case .branch(let branch): return receive(branch, &context)
+        case .mergeEnd(let nonce, _) where negotiation?.nonce == nonce:
+            let pauses: ClosedRange<Duration> =
+                Timeout.shortestBusyBackOff...context.timeout(.longestBusyBackOff)
+            (negotiation, backOffUntil) = (nil, context.now + context.random.duration(in: pauses))
+        default: break
+        }
+        return nil
+    }
+
+    private mutating func receive(
         _ offer: Message.MergeOffer,
         from process: ProcessID,
         _ status: Status,
@@ -78,15 +96,10 @@ struct MergeNegotiator: Sendable {
         tick(status, &context)
     }
 
-    /// Takes the loser's branch, and returns the view that unites both.
-    mutating func receive(
-        _ branch: Message.Branch,
-        from process: ProcessID,
-        _ context: inout Context
-    ) -> Proposal? {
-        guard peer == process, negotiation?.expects(branch) == true, context.isUsable,
-            let view = context.view
-        else { return nil }
+    private mutating func receive(_ branch: Message.Branch, _ context: inout Context) -> Proposal? {
+        guard negotiation?.expects(branch) == true, context.isUsable, let view = context.view else {
+            return nil
+        }
         guard let handed = BranchMerger(context.log).read(branch) else {
             context.statistics.malformed += 1
             fail(&context)
@@ -106,13 +119,5 @@ struct MergeNegotiator: Sendable {
 
     mutating func receiveKeepAlive(_ nonce: UInt64, from process: ProcessID, now: Instant) {
         if peer == process { negotiation?.receiveKeepAlive(nonce, now: now) }
-    }
-
-    mutating func receiveBusy(_ nonce: UInt64, from process: ProcessID, _ context: inout Context) {
-        guard peer == process, negotiation?.nonce == nonce else { return }
-        negotiation = nil
-        let longest: Duration = context.timeout(.longestBusyBackOff)
-        backOffUntil =
-            context.now + context.random.duration(in: Timeout.shortestBusyBackOff...longest)
     }
 }

@@ -104,11 +104,8 @@ struct Negotiation: Sendable {
         }
         resendAt = context.now + context.timeout(.mergeResend)
         if branch == nil {
-            branch = BranchMerger(context.log).handover(
-                to: theirs.history,
-                nonce: nonce,
-                echoed: peerNonce
-            )
+            let merger: BranchMerger = BranchMerger(context.log)
+            branch = merger.handover(to: theirs.history, nonce: nonce, echoed: peerNonce)
             if branch != nil { progressAt = context.now }
         }
         guard let branch else { return }

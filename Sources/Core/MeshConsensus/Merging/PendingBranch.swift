@@ -16,13 +16,8 @@ struct PendingBranch: Sendable {
         guard context.log.policy.isMajority, !isMerged(branch, context), let view = context.view,
             let handed = BranchMerger(context.log).read(branch)
         else { return nil }
-        return Proposal(
-            .merge,
-            members: view.members,
-            proof: [branch.epoch],
-            branch: handed,
-            context
-        )
+        let proof: [Epoch] = [branch.epoch]
+        return Proposal(.merge, members: view.members, proof: proof, branch: handed, context)
     }
 
     /// Keeps the current branch before its log is replaced by that of `winner`.
@@ -31,11 +26,8 @@ struct PendingBranch: Sendable {
             !context.log.showsLostBranch
         else { return }
         let history: Lineage = Lineage(views: winner.lineage, head: winner.applied.index)
-        let current: Message.Branch? = BranchMerger(context.log).handover(
-            to: history,
-            nonce: 0,
-            echoed: 0
-        )
+        let merger: BranchMerger = BranchMerger(context.log)
+        let current: Message.Branch? = merger.handover(to: history, nonce: 0, echoed: 0)
         hold(current, until: context.now + Timeout.pendingBranchOffer.duration(slack: .zero))
     }
 

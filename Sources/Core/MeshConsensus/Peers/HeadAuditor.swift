@@ -31,12 +31,7 @@ struct HeadAuditor: Sendable {
         if context.isLeading {
             let index: UInt64 = context.log.commit
             guard context.isUsable, let hash = context.log.chain.hash(at: index) else { return }
-            var head: SignedHead = SignedHead(
-                epoch: view.epoch,
-                index: index,
-                hash: hash,
-                signature: []
-            )
+            var head: SignedHead = SignedHead(epoch: view.epoch, index: index, hash: hash)
             head.signature = signing.sign(.head, head.signedBytes)
             for process in others { context.send(.head(head), to: process) }
         } else if let newest = heads.last {

@@ -89,47 +89,37 @@ struct PeerMonitor: Sendable {
         context.sendDirectly(Probing.timedProbe(of: process, context), to: process)
     }
 
-    /// Answers a probe on the path that it took; `hasQuorum` is `nil` unless this process leads.
-    func answer(
-        _ probe: Message.Probe,
-        from process: ProcessID,
-        isRelayed: Bool,
-        hasQuorum: Bool?,
-        _ context: inout Context
-    ) {
-        guard probe.target == context.me.tag else { return }
-        var answer: Message.Probe = Probing.probe(of: probe.target, nonce: probe.nonce, context)
-        answer.hasQuorum = hasQuorum ?? answer.hasQuorum
-        guard isRelayed else { return context.sendDirectly(.probeAnswer(answer), to: process) }
-        context.send(.probeAnswer(answer), to: process)
-    }
-
-    mutating func receiveRequest(
-        _ request: Message.Probe,
-        from process: ProcessID,
-        _ context: inout Context
-    ) {
-        guard indirect.count < Limits.members,
-            let target = context.view?.member(tag: request.target)?.process
-        else { return }
-        let nonce: UInt64 = context.random.next()
-        let expiry: Instant = context.now + context.timeout(.indirectProbe, for: target)
-        indirect.append(
-            IndirectProbe(requester: process, request: request, nonce: nonce, expiry: expiry)
-        )
-        context.sendDirectly(
-            .probe(Probing.probe(of: target.tag, nonce: nonce, context)),
-            to: target
-        )
+    /// Answers a probe on the path that it took, or probes another member as asked.
+    ///
+    /// `hasQuorum` is `nil` unless this process leads.
+    mutating func receive(_ inbound: Inbound, hasQuorum: Bool?, _ context: inout Context) {
+        switch inbound.message {
+        case .probe(let probe) where probe.target == context.me.tag,
+            .probeRequest(let probe) where probe.target == context.me.tag:
+            var answer: Message.Probe = Probing.probe(of: probe.target, nonce: probe.nonce, context)
+            answer.hasQuorum = hasQuorum ?? answer.hasQuorum
+            if inbound.isRelayed { return context.send(.probeAnswer(answer), to: inbound.sender) }
+            context.sendDirectly(.probeAnswer(answer), to: inbound.sender)
+        case .probeRequest(let request) where indirect.count < Limits.members:
+            guard let target = context.view?.member(tag: request.target)?.process else { return }
+            let nonce: UInt64 = context.random.next()
+            let expiry: Instant = context.now + context.timeout(.indirectProbe, for: target)
+            indirect.append(
+                .init(requester: inbound.sender, request: request, nonce: nonce, expiry: expiry)
+            )
+            let probe: Message.Probe = Probing.probe(of: target.tag, nonce: nonce, context)
+            context.sendDirectly(.probe(probe), to: target)
+        default: break
+        }
     }
 
     /// Takes an answer, and returns whether its sender vouches for another member and could relay to it.
-    mutating func receiveAnswer(
-        _ answer: Message.Probe,
-        from process: ProcessID,
-        isRelayed: Bool,
+    mutating func receive(
+        answer: Message.Probe,
+        _ inbound: Inbound,
         _ context: inout Context
     ) -> Bool {
+        let (process, isRelayed): (ProcessID, Bool) = (inbound.sender, inbound.isRelayed)
         let now: Instant = context.now
         if !isRelayed,
             let index = indirect.firstIndex(where: {

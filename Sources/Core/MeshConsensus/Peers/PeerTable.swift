@@ -61,21 +61,17 @@ struct PeerTable: Sendable {
         if view?.member(tag: process.tag) == nil { links[process.tag] = nil }
     }
 
-    /// Records a packet that the transport received, and returns whether it disproves an eviction.
-    mutating func recordTraffic(
-        of process: ProcessID,
-        timeout: Duration?,
-        isBulk: Bool,
-        settling: Duration,
-        now: Instant
-    ) -> Bool {
-        // A packet that arrives right after a pause has waited in this process, not on the link.
-        let isSettled: Bool = health == 0 || now - healthAt > settling
+    /// Returns whether this process was paused within the last `interval`.
+    func wasPaused(_ interval: Duration, _ now: Instant) -> Bool {
+        health > 0 && now - healthAt <= interval
+    }
+
+    /// Records a message, and returns whether it disproves an eviction.
+    mutating func recordMessage(_ inbound: Inbound, now: Instant) -> Bool {
         var wasSuspectedFalsely: Bool = false
-        links.update(process.tag) { link in
-            if isBulk { link.detector.recordBulk(now: now) }
-            if let timeout, isSettled { link.timer.record(transportTimeout: timeout) }
-            wasSuspectedFalsely = link.recordPacket(isDirect: true, now: now)
+        links.update(inbound.sender.tag) {
+            $0.isStale = inbound.has(MessageHeader.stale)
+            wasSuspectedFalsely = $0.recordPacket(isDirect: !inbound.isRelayed, now: now)
         }
         return wasSuspectedFalsely
     }

@@ -64,12 +64,12 @@ struct RelayRouter: Sendable {
         }
     }
 
-    /// Forwards a message for another member, or returns the origin of a genuine one for this process.
+    /// Forwards a message for another member, or unwraps a genuine one for this process.
     mutating func receive(
         _ relay: Message.Relay,
         from sender: ProcessID,
         _ context: inout Context
-    ) -> ProcessID? {
+    ) -> Inbound? {
         let isMine: Bool = relay.target == context.me.tag
         // A message from its origin is forwarded and any other ends here, which allows only one hop.
         guard let view = context.view, view.member(tag: sender.tag) != nil,
@@ -86,10 +86,15 @@ struct RelayRouter: Sendable {
         } else if !isMine {
             context.statistics.relaysCarried += 1
             context.sendDirectly(.relay(relay), to: target)
-        } else if authenticate(relay, origin: origin, context) {
-            return origin
-        } else {
+        } else if !authenticate(relay, origin: origin, context) {
             context.statistics.relaysRefused += 1
+        } else if let (header, message) = try? Message.decode(relay.inner.raw) {
+            guard case .relay = message else {
+                return Inbound(message: message, header: header, sender: origin, isRelayed: true)
+            }
+            context.statistics.relaysRefused += 1
+        } else {
+            context.statistics.malformed += 1
         }
         return nil
     }

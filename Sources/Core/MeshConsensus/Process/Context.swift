@@ -50,8 +50,7 @@ struct Context: Sendable {
     mutating func advance(to time: Instant) { now = max(now, time) }
 
     /// Passes a peer's link and the time to `change`; returns `nil` if there is no link.
-    @discardableResult
-    mutating func updateLink<Value>(
+    @discardableResult mutating func updateLink<Value>(
         _ tag: UInt64,
         _ change: (inout Link, Instant) -> Value
     ) -> Value? {
@@ -96,7 +95,12 @@ struct Context: Sendable {
 
     mutating func discardEvents() { output.events = [] }
 
-    mutating func store(_ write: StorageWrite) { output.writes.append(write) }
+    /// Queues the write that brings the disk up to date, if one is due.
+    mutating func store(keeping branch: Message.Branch?) {
+        if let write = log.nextWrite(pendingBranch: branch, now: now) {
+            output.writes.append(write)
+        }
+    }
 
     mutating func drain(into other: inout ConsensusOutput) {
         output.messages.drain(into: &other.messages)

@@ -97,18 +97,18 @@ struct ReplicatedLog: Sendable {
         return digest(writer.bytes)
     }
 
-    /// Returns the entries from `first` through `last` that fit into `budget` bytes, and at least one.
-    func entries(from first: UInt64, through last: UInt64, budget: Int) -> [Entry] {
-        var batch: [Entry] = []
-        var size: Int = 0
-        while batch.count < ConsensusLimits.entriesPerMessage, first + UInt64(batch.count) <= last,
-            let entry = chain[first + UInt64(batch.count)]
-        {
+    /// Returns the first entries of a range that fit into `budget` bytes, and at least one.
+    func batch(_ range: ClosedRange<UInt64>, budget: Int) -> Message.Append? {
+        let previous: UInt64 = range.lowerBound - 1
+        guard let hash = chain.hash(at: previous) else { return nil }
+        var (entries, size): ([Entry], Int) = ([], 0)
+        for index in range.prefix(ConsensusLimits.entriesPerMessage) {
+            guard let entry = chain[index] else { break }
             size += entry.bytes.count + 4
-            if !batch.isEmpty, size > budget { break }
-            batch.append(entry)
+            if !entries.isEmpty, size > budget { break }
+            entries.append(entry)
         }
-        return batch
+        return .init(previous: previous, previousHash: hash, commit: commit, entries: entries)
     }
 
     // MARK: Writing
@@ -174,9 +174,9 @@ struct ReplicatedLog: Sendable {
     }
 
     /// Continues with the entries of another branch, after `base` or else after the applied state.
-    mutating func switchBranch(to other: Log, base: Replica?, showsOldState: Bool) {
+    mutating func switchBranch(to other: Log, base: Replica?, showsOld: Bool) {
         if let base {
-            if displayed == nil, showsOldState { displayed = replica }
+            if displayed == nil, showsOld { displayed = replica }
             (replica, commit) = (base, base.applied.index)
             checkpoints.removeAll { $0.applied.index >= base.applied.index }
             if !chain.holds(other.base.index, other.baseHash) {

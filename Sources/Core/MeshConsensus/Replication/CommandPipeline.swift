@@ -36,9 +36,15 @@ struct CommandPipeline: Sendable {
 
     // MARK: Roles
 
-    mutating func lead(_ next: Leader, _ context: inout Context) {
+    mutating func lead(
+        _ view: View,
+        install: Message.Install,
+        outside: [ProcessID],
+        _ context: inout Context
+    ) {
         assert(leader == nil)
-        (leader, context.isLeading) = (next, true)
+        leader = Leader(view, install: install, outside: outside, &context)
+        context.isLeading = true
     }
 
     mutating func resign(_ context: inout Context) {
@@ -105,18 +111,46 @@ struct CommandPipeline: Sendable {
         }
     }
 
-    mutating func receive(_ reply: Message.Reply, _ context: inout Context) {
-        requests.receive(reply, &context)
-    }
-
-    mutating func confirmRead(_ nonce: UInt64, at position: Position, _ context: inout Context) {
-        requests.confirmRead(nonce, at: position)
-        requests.completeReached(&context)
-    }
-
     private func otherLeader(_ context: Context) -> ProcessID? {
         !context.isLeading && (context.log.isActive || context.log.isViewCommitted)
             ? context.view?.leader : nil
+    }
+
+    // MARK: Messages
+
+    /// Takes a message of replication; all but PROPOSE, REPLY and INSTALLED must come from the view.
+    mutating func receive(_ inbound: Inbound, _ context: inout Context) {
+        let process: ProcessID = inbound.sender
+        let isFromLeader: Bool = process.tag == inbound.epoch.proposer
+        var mayCommit: Bool?
+        switch inbound.message {
+        case .propose(let floor, let command): receive(command, floor: floor, inbound, &context)
+        case .reply(let reply): requests.receive(reply, &context)
+        case .readIndex(let nonce): admitRead(nonce, of: process, &context)
+        case .readAnswer(let nonce, let position):
+            requests.confirmRead(nonce, at: position)
+            requests.completeReached(&context)
+        case .heartbeat(let heartbeat) where isFromLeader:
+            context.peers.leaderHasQuorum = heartbeat.hasQuorum
+            if context.log.isActive {
+                commit(through: min(heartbeat.commit, context.log.head), &context)
+            }
+            Follower.answer(heartbeat, from: process, epoch: context.log.epoch, &context)
+        case .append(let append) where isFromLeader && context.log.isActive:
+            receive(append, inbound, &context)
+        case .heartbeatAnswer(let answer) where context.isLeading:
+            if leader?.receive(answer, from: process, &context) == true { updateCommit(&context) }
+            completeReads(&context)
+        case .installed(let index, let hash) where inbound.epoch == context.log.epoch:
+            mayCommit = leader?.receiveInstalled(index, hash: hash, from: process, &context)
+        case .acknowledgment(let index, let stored):
+            mayCommit = leader?.acknowledge(index, stored: stored, from: process, &context)
+        case .missing(let ranges):
+            guard let index = ranges.first?.lowerBound else { break }
+            leader?.receiveGap(at: index, from: process, &context)
+        default: break
+        }
+        if mayCommit == true { updateCommit(&context) }
     }
 
     // MARK: Leading
@@ -126,11 +160,10 @@ struct CommandPipeline: Sendable {
         confirmCommands(&context)
     }
 
-    mutating func receivePropose(
+    private mutating func receive(
         _ command: Command,
         floor: UInt64,
-        isForwarded: Bool,
-        from process: ProcessID,
+        _ inbound: Inbound,
         _ context: inout Context
     ) {
         guard context.log.isMember,
@@ -138,12 +171,10 @@ struct CommandPipeline: Sendable {
         else { return }
         guard context.isLeading else {
             // The command is forwarded once, and the leader answers its origin.
-            guard !isForwarded, let leader = context.view?.leader, leader != process else { return }
-            return context.send(
-                .propose(floor: floor, command),
-                to: leader,
-                flags: MessageHeader.forwarded
-            )
+            let flag: UInt16 = MessageHeader.forwarded
+            guard !inbound.has(flag), let leader = context.view?.leader, leader != inbound.sender
+            else { return }
+            return context.send(.propose(floor: floor, command), to: leader, flags: flag)
         }
         guard context.isUsable else { return }
         order(command, floor: floor, of: origin, &context)
@@ -155,29 +186,17 @@ struct CommandPipeline: Sendable {
     }
 
     /// Queues a read of a member, or of this process if that is `nil`.
-    mutating func admitRead(_ nonce: UInt64, of process: ProcessID?, _ context: inout Context) {
+    private mutating func admitRead(
+        _ nonce: UInt64,
+        of process: ProcessID?,
+        _ context: inout Context
+    ) {
         guard isAdmitting(context), let last = leader?.sequence else { return }
         let applied: Position = context.log.replica.applied
-        guard
-            reads.add(
-                .init(process: process, nonce: nonce, position: applied, heartbeat: last &+ 1)
-            )
+        guard reads.add(.init(process: process, nonce: nonce, at: applied, heartbeat: last &+ 1))
         else { return }
         leader?.hurryHeartbeat(now: context.now)
         if leader?.isAlone == true { completeReads(&context) }
-    }
-
-    mutating func receive(
-        answer: Message.Heartbeat,
-        from process: ProcessID,
-        _ context: inout Context
-    ) {
-        if leader?.receive(answer, from: process, &context) == true { updateCommit(&context) }
-        completeReads(&context)
-    }
-
-    mutating func receiveGap(at index: UInt64, from process: ProcessID, _ context: inout Context) {
-        leader?.receiveGap(at: index, from: process, &context)
     }
 
     mutating func recordResponse(of process: ProcessID, _ context: inout Context) {
@@ -186,17 +205,6 @@ struct CommandPipeline: Sendable {
 
     mutating func recordProgress(of process: ProcessID, now: Instant) {
         leader?.recordProgress(of: process, now: now)
-    }
-
-    /// Lets the leader take a message, and commits what that allows if `body` returns `true`.
-    mutating func updateLeader(
-        _ context: inout Context,
-        _ body: (inout Leader, inout Context) -> Bool
-    ) {
-        guard var current = leader.take() else { return }
-        let mayCommit: Bool = body(&current, &context)
-        leader = current
-        if mayCommit { updateCommit(&context) }
     }
 
     /// Commits what a quorum holds, and answers the requests that waited for it.
@@ -259,40 +267,27 @@ struct CommandPipeline: Sendable {
         guard !reads.isEmpty, context.isUsable else { return }
         for read in reads.take(where: { leader?.isConfirmed(by: $0, context) == true }) {
             guard let process = read.process else {
-                requests.confirmRead(read.nonce, at: read.position)
+                requests.confirmRead(read.nonce, at: read.at)
                 continue
             }
-            context.send(.readAnswer(nonce: read.nonce, read.position), to: process)
+            context.send(.readAnswer(nonce: read.nonce, read.at), to: process)
         }
         requests.completeReached(&context)
     }
 
     // MARK: Following
 
-    mutating func receive(
-        _ heartbeat: Message.Heartbeat,
-        from leader: ProcessID,
-        _ context: inout Context
-    ) {
-        context.peers.leaderHasQuorum = heartbeat.hasQuorum
-        if context.log.isActive {
-            commit(through: min(heartbeat.commit, context.log.head), &context)
-        }
-        Follower.answer(heartbeat, from: leader, epoch: context.log.epoch, &context)
-    }
-
-    mutating func receive(
+    private mutating func receive(
         _ received: Message.Append,
-        isElided: Bool,
-        from leader: ProcessID,
+        _ inbound: Inbound,
         _ context: inout Context
     ) {
-        guard context.log.isActive else { return }
         var first: Message.Append = received
         let isWhole: Bool =
-            !isElided || first.restorePayloads(of: Origin(context.me), from: requests.command)
+            !inbound.has(MessageHeader.elided)
+            || first.restorePayloads(of: Origin(context.me), from: requests.command)
         var next: Message.Append? =
-            follower.admit(first, isWhole: isWhole, from: leader, &context) ? first : nil
+            follower.admit(first, isWhole: isWhole, from: inbound.sender, &context) ? first : nil
         while let append = next {
             if let index = follower.extendLog(with: append, &context) {
                 commit(through: index, &context)

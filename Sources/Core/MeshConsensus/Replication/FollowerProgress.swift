@@ -39,10 +39,8 @@ struct FollowerProgress: Sendable {
     /// Returns when unacknowledged entries are sent again; later to a follower that is silent.
     func resendDeadline(_ context: Context) -> Instant {
         guard isInstalled, match < context.log.head else { return .distantFuture }
-        let timeout: Duration = max(
-            context.peers.roundTripTimeout(process.tag),
-            Timeout.shortestRoundTrip
-        )
+        let link: Duration = context.peers.roundTripTimeout(process.tag)
+        let timeout: Duration = max(link, Timeout.shortestRoundTrip)
         let isHeard: Bool = replication.sentAt - respondedAt < Timeout.shaky
         return (replication.sentAt + timeout * 2 + (isHeard ? .zero : Timeout.silentResend)).next
     }
@@ -99,18 +97,8 @@ struct FollowerProgress: Sendable {
             return (isInstalled, progressAt) = (false, .zero - Timeout.longAgo)
         }
         while replication.maySend(upTo: head),
-            let hash = context.log.chain.hash(at: replication.next - 1)
+            var append = context.log.batch(replication.next...head, budget: Self.batchBytes)
         {
-            var append: Message.Append = Message.Append(
-                previous: replication.next - 1,
-                previousHash: hash,
-                commit: context.log.commit,
-                entries: context.log.entries(
-                    from: replication.next,
-                    through: head,
-                    budget: Self.batchBytes
-                )
-            )
             // A follower that reports this gap may have been unable to restore the payloads.
             let isElided: Bool =
                 replication.next != replication.reportedGap

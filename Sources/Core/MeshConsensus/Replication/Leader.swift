@@ -268,13 +268,13 @@ struct Leader: Sendable {
 
     /// Takes the confirmation of the view, and returns whether it is valid.
     mutating func receiveInstalled(
-        _ head: Message.Head,
+        _ index: UInt64,
+        hash: Digest,
         from process: ProcessID,
         _ context: inout Context
     ) -> Bool {
-        guard head.index == view.start.index,
-            context.log.chain.holds(head.index, head.hash)
-                || context.log.chain.base.index > head.index
+        guard index == view.start.index,
+            context.log.chain.holds(index, hash) || context.log.chain.base.index > index
         else { return false }
         guard !isOutsideVoter(process) else {
             announcer.recordInstall(of: process)

@@ -7,7 +7,7 @@ struct ReadQueue: Sendable {
         let process: ProcessID?
         let nonce: UInt64
         /// The position that the leader had applied when the read arrived.
-        let position: Position
+        let at: Position
         let heartbeat: UInt32
     }
 

@@ -66,12 +66,8 @@ struct RequestTracker: Sendable {
 
     /// Adds a read; in a full list, it replaces the oldest.
     mutating func addRead(_ level: ReadLevel, after: Position, now: Instant) -> Ticket {
-        var read: Read = Read(
-            ticket: takeTicket(),
-            level: level,
-            after: after,
-            sentAt: now - Timeout.overdue
-        )
+        let overdue: Instant = now - Timeout.overdue
+        var read: Read = Read(ticket: takeTicket(), level: level, after: after, sentAt: overdue)
         if level == .local { read.position = after }
         if reads.count >= ConsensusLimits.reads { reads.removeFirst() }
         reads.append(read)
@@ -129,11 +125,9 @@ struct RequestTracker: Sendable {
         where writes[index].answer == nil
             && context.now - writes[index].sentAt >= writes[index].interval
         {
+            let doubled: Duration = max(retry.lowerBound, writes[index].interval * 2)
             writes[index].sentAt = context.now
-            writes[index].interval = min(
-                max(retry.lowerBound, writes[index].interval * 2),
-                retry.upperBound
-            )
+            writes[index].interval = min(doubled, retry.upperBound)
             let command: Command = writes[index].command
             context.send(.propose(floor: min(floor, command.sequence), command), to: leader)
         }
@@ -164,7 +158,7 @@ struct RequestTracker: Sendable {
         guard writes[index].command.level != .sequenced else {
             return didSequence(reply.sequence, at: reply.position, &context)
         }
-        writes[index].answer = Completion(
+        writes[index].answer = .init(
             position: reply.position,
             result: reply.result,
             isPrimary: reply.isPrimary
@@ -190,12 +184,8 @@ struct RequestTracker: Sendable {
     }
 
     mutating func didSequence(_ sequence: UInt64, at position: Position, _ context: inout Context) {
-        let completion: Completion = Completion(
-            position: position,
-            result: [],
-            isPrimary: context.isPrimary
-        )
-        complete(sequence, with: .success(completion), &context)
+        let done: Completion = .init(position: position, result: [], isPrimary: context.isPrimary)
+        complete(sequence, with: .success(done), &context)
     }
 
     /// Completes an applied command of this process, unless it waits for all members.
@@ -203,7 +193,8 @@ struct RequestTracker: Sendable {
         guard command.origin == Origin(context.me), command.level != .all,
             let outcome = context.log.replica.answer(to: CommandKey(command)).outcome
         else { return }
-        complete(command, outcome, isPrimary: context.log.replica.view?.primary ?? false, &context)
+        let isPrimary: Bool = context.log.replica.view?.primary ?? false
+        complete(command.sequence, with: outcome.completion(isPrimary: isPrimary), &context)
     }
 
     /// Completes a leader's own commands that are applied and, if they ask for that, held by all.
@@ -212,7 +203,8 @@ struct RequestTracker: Sendable {
             guard let outcome = context.log.replica.answer(to: CommandKey(command)).outcome,
                 command.level != .all || context.log.replica.index(of: outcome) <= heldByAll
             else { continue }
-            complete(command, outcome, isPrimary: context.isPrimary, &context)
+            let isPrimary: Bool = context.isPrimary
+            complete(command.sequence, with: outcome.completion(isPrimary: isPrimary), &context)
         }
     }
 
@@ -261,20 +253,6 @@ struct RequestTracker: Sendable {
     }
 
     private mutating func complete(
-        _ command: Command,
-        _ outcome: Origins.Outcome,
-        isPrimary: Bool,
-        _ context: inout Context
-    ) {
-        let completion: Completion = Completion(
-            position: outcome.position,
-            result: outcome.result,
-            isPrimary: isPrimary
-        )
-        complete(command.sequence, with: .success(completion), &context)
-    }
-
-    private mutating func complete(
         _ sequence: UInt64,
         with result: Result<Completion, SubmitError>,
         _ context: inout Context
@@ -291,5 +269,11 @@ struct RequestTracker: Sendable {
 
     private func index(of sequence: UInt64) -> Int? {
         writes.firstIndex { $0.command.sequence == sequence }
+    }
+}
+
+extension Origins.Outcome {
+    fileprivate func completion(isPrimary: Bool) -> Result<Completion, SubmitError> {
+        .success(Completion(position: position, result: result, isPrimary: isPrimary))
     }
 }

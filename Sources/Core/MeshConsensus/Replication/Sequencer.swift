@@ -131,13 +131,8 @@ struct Sequencer: Sendable {
             }
             let status: Message.Reply.Status =
                 outcome != nil ? .done : answer == .refused ? .notPrimary : .expired
-            Self.reply(
-                status,
-                to: waiter.process,
-                sequence: waiter.key.sequence,
-                outcome: outcome,
-                &context
-            )
+            let (process, sequence): (ProcessID, UInt64) = (waiter.process, waiter.key.sequence)
+            Self.reply(status, to: process, sequence: sequence, outcome: outcome, &context)
             return true
         }
     }

@@ -38,11 +38,8 @@ struct LogWriter: Sendable {
     init() {}
 
     init(_ state: RecoveredState) {
-        synced = Mark(
-            head: state.log.head,
-            headHash: state.log.headHash,
-            promised: state.header.promised
-        )
+        let promised: Epoch = state.header.promised
+        synced = Mark(head: state.log.head, headHash: state.log.headHash, promised: promised)
         base = state.log.base.index
         hashes = [state.log.baseHash] + state.log.entries.map(\.hash)
         snapshots = state.header.snapshots
@@ -56,10 +53,8 @@ struct LogWriter: Sendable {
 
     /// How long a write has recently taken; zero for a fast disk.
     func delay(now: Instant) -> Duration {
-        let delay: Duration = max(
-            now < slowest.expiry ? slowest.time : .zero,
-            inFlight.map { now - $0.start } ?? .zero
-        )
+        let recent: Duration = now < slowest.expiry ? slowest.time : .zero
+        let delay: Duration = max(recent, inFlight.map { now - $0.start } ?? .zero)
         return delay < Timeout.slowWrite ? .zero : min(delay, Timeout.slowestWrite)
     }
 

@@ -36,13 +36,8 @@ package struct StorageWrite: Sendable {
 extension StorageWrite {
     /// Creates the write that turns any store into a copy of `state`.
     package init(replacingAllWith state: StoredState) {
-        self.init(
-            id: 0,
-            header: state.header,
-            snapshots: state.snapshots,
-            keptEntries: 0,
-            entries: state.entries
-        )
+        self.init(id: 0, header: state.header, keptEntries: 0, entries: state.entries)
+        snapshots = state.snapshots
     }
 }
 
@@ -66,14 +61,8 @@ struct StorageHeader: Sendable {
 
     func encoded(digest: ([UInt8]) -> Digest) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 192)
-        writer.write(UInt8(isStale ? 2 : 1))
-        writer.write(incarnation)
-        policy.encode(into: &writer)
-        writer.write(genesis)
-        writer.write(promised)
-        writer.write(commit)
-        writer.write(headHash)
-        writer.write(snapshots)
+        writer.put(UInt8(isStale ? 2 : 1), incarnation, policy, genesis, promised, commit)
+        writer.put(headHash, snapshots)
         let blank: MessageHeader = MessageHeader(sender: 0, receiver: 0, epoch: .zero, roomTag: 0)
         writer.writeBlob(pendingBranch.map { Message.branch($0).encoded(blank) } ?? [])
         writer.write(digest(writer.bytes))
@@ -89,13 +78,9 @@ extension StorageHeader {
         let version: UInt8 = try reader.read()
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         isStale = version == 2
-        incarnation = try reader.read()
-        policy = try PartitionPolicy(reading: &reader)
-        genesis = try reader.read()
-        promised = try reader.readEpoch()
-        commit = try reader.read()
-        headHash = try reader.read()
-        snapshots = try reader.read()
+        (incarnation, policy, genesis) = try (reader.take(), reader.take(), reader.take())
+        (promised, commit) = try (reader.take(), reader.take())
+        (headHash, snapshots) = try (reader.take(), reader.take())
         let branch: [UInt8] = try reader.readBlob(limit: body.count)
         if !branch.isEmpty, case .branch(let pending) = try Message.decode(branch.raw).1 {
             pendingBranch = pending
