@@ -309,10 +309,7 @@ struct WireFormatTests {
                     sequence: 17,
                     commit: 8,
                     head: 9,
-                    hashPrefix: 0x0102_0304_0506_0708,
                     hasQuorum: true,
-                    health: 1,
-                    heardFrom: 0b11,
                     promised: epoch,
                     sentAt: 1_000_000,
                     echoed: 0
@@ -323,7 +320,7 @@ struct WireFormatTests {
         (
             "probe",
             .probe(
-                Message.Probe(nonce: 5, target: process(2).tag, leaderAge: 120, hasQuorum: false)
+                Message.Probe(nonce: 5, target: process(2).tag, hasQuorum: false)
             )
         ),
         (
@@ -345,8 +342,6 @@ struct WireFormatTests {
             .prepare(
                 Message.Prepare(
                     tags: [process(1).tag, process(2).tag],
-                    head: position,
-                    reason: .change,
                     proof: [epoch]
                 )
             )

@@ -413,7 +413,6 @@ struct Coordinator: Sendable {
         case .leave: membership.receiveLeave(of: process, context)
         case .leaveAnswer: if let reason = departure?.reason { end(with: .left(reason)) }
         case .kicked: receiveKicked(in: epoch, from: process)
-        case .ended: break
         case .beacon(let beacon): receive(beacon, from: process)
         case .branch(let branch) where branch.nonce == 0 && context.view?.contains(process) == true:
             merge(pending: branch)
@@ -442,7 +441,7 @@ struct Coordinator: Sendable {
         let isFromLeader: Bool = process.tag == inbound.epoch.proposer
         if isFromLeader { context.peers.recordResponse(of: process, now: context.now) }
         switch inbound.message {
-        case .handover(let successor, _) where isFromLeader && successor == context.me.tag:
+        case .handover(let successor) where isFromLeader && successor == context.me.tag:
             guard let view = context.view, context.log.isActive, !election.isRunning,
                 departure == nil
             else { return }

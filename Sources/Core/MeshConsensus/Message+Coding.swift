@@ -11,12 +11,12 @@ extension Message {
             writer.put(repeat each fields)
         }
         switch self {
-        case .beacon(let b): put(0x01, b.epoch, b.head, b.hashPrefix, b.size, b.isPrimary)
+        case .beacon(let beacon): put(0x01, beacon.epoch, beacon.isPrimary)
         case .heartbeat(let beat): put(0x02, beat)
         case .heartbeatAnswer(let beat): put(0x03, beat)
         case .append(let batch): put(0x04, batch)
         case .acknowledgment(let match, let durable): put(0x05, match, durable)
-        case .missing(let ranges): put(0x06, UInt8(1), ranges[0].lowerBound, ranges[0].upperBound)
+        case .missing(let first): put(0x06, first)
         case .propose(let floor, let command): put(0x07, floor, command)
         case .reply(let reply): put(0x08, reply)
         case .probe(let probe): put(0x09, probe)
@@ -27,18 +27,17 @@ extension Message {
         case .relay(let relay): put(0x0e, relay)
         case .prevote(let listedIn): put(0x10, listedIn)
         case .would(let vote): put(0x11, vote)
-        case .prepare(let p): put(0x12, p.tags, p.head, p.reason, p.proof)
+        case .prepare(let prepare): put(0x12, prepare.tags, prepare.proof)
         case .promise(let promise): put(0x13, promise)
         case .reject(let promised, let isVeto): put(0x14, promised, isVeto)
         case .fetch(let first, let previousHash): put(0x15, first, previousHash)
         case .entries(let batch): put(0x16, batch)
         case .install(let install): put(0x17, install)
         case .installed(let head, let hash): put(0x18, head, hash)
-        case .handover(let to, let position): put(0x19, to, position)
-        case .leave(let reason, let position): put(0x1a, reason, position)
-        case .leaveAnswer(let reason, let position): put(0x1b, reason, position)
-        case .kicked(let reason, let position): put(0x1c, reason, position)
-        case .ended(let reason, let position): put(0x1d, reason, position)
+        case .handover(let successor): put(0x19, successor)
+        case .leave: put(0x1a)
+        case .leaveAnswer: put(0x1b)
+        case .kicked: put(0x1c)
         case .join(let join): put(0x20, join)
         case .offer(.delta(let genesis, let index)): put(0x21, UInt8(0), genesis, index)
         case .offer(.manifest(let manifest)): put(0x21, UInt8(1), manifest)
@@ -48,7 +47,7 @@ extension Message {
         case .chunkRequest(let request): put(0x23, request.position, request.first, request.count)
         case .mergeOffer(let offer): put(0x28, offer.nonce, offer.echoed, offer.summary)
         case .branch(let branch): put(0x2a, branch)
-        case .mergeEnd(let nonce, let isBusy): put(0x2b, nonce, isBusy)
+        case .mergeEnd(let nonce): put(0x2b, nonce)
         case .readIndex(let nonce): put(0x30, nonce)
         case .readAnswer(let nonce, let position): put(0x31, nonce, position)
         }
@@ -70,28 +69,12 @@ extension ByteReader {
         _ code: UInt8
     ) throws(WireError) -> Message {
         switch code {
-        case 0x01:
-            return try .beacon(
-                .init(
-                    epoch: take(),
-                    head: take(),
-                    hashPrefix: take(),
-                    size: take(),
-                    isPrimary: take()
-                )
-            )
+        case 0x01: return try .beacon(.init(epoch: take(), isPrimary: take()))
         case 0x02: return try .heartbeat(take())
         case 0x03: return try .heartbeatAnswer(take())
         case 0x04: return try .append(take())
         case 0x05: return try .acknowledgment(match: take(), durable: take())
-        case 0x06:
-            var ranges: [ClosedRange<UInt64>] = []
-            for _ in 0..<(try readCount(limit: 32)) {
-                let (lower, upper): (UInt64, UInt64) = try (take(), take())
-                guard lower <= upper else { throw .invalid(at: offset - 16) }
-                ranges.append(lower...upper)
-            }
-            return .missing(ranges)
+        case 0x06: return try .missing(from: take())
         case 0x07: return try .propose(floor: take(), take())
         case 0x08: return try .reply(take())
         case 0x09: return try .probe(take())
@@ -104,25 +87,17 @@ extension ByteReader {
         case 0x11: return try .would(take())
         case 0x12:
             let tags: [UInt64] = try take(atMost: Limits.members)
-            return try .prepare(
-                .init(
-                    tags: tags,
-                    head: take(),
-                    reason: take(),
-                    proof: take(atMost: ConsensusLimits.parents)
-                )
-            )
+            return try .prepare(.init(tags: tags, proof: take(atMost: ConsensusLimits.parents)))
         case 0x13: return try .promise(take())
         case 0x14: return try .reject(promised: take(), isVeto: take())
         case 0x15: return try .fetch(from: take(), previousHash: take())
         case 0x16: return try .entries(take())
         case 0x17: return try .install(take())
         case 0x18: return try .installed(head: take(), hash: take())
-        case 0x19: return try .handover(to: take(), take())
-        case 0x1a: return try .leave(take(), take())
-        case 0x1b: return try .leaveAnswer(take(), take())
-        case 0x1c: return try .kicked(take(), take())
-        case 0x1d: return try .ended(take(), take())
+        case 0x19: return try .handover(to: take())
+        case 0x1a: return .leave
+        case 0x1b: return .leaveAnswer
+        case 0x1c: return .kicked
         case 0x20: return try .join(take())
         case 0x21:
             switch try read(UInt8.self) {
@@ -136,7 +111,7 @@ extension ByteReader {
         case 0x23: return try .chunkRequest(.init(position: take(), first: take(), count: take()))
         case 0x28: return try .mergeOffer(.init(nonce: take(), echoed: take(), summary: take()))
         case 0x2a: return try .branch(take())
-        case 0x2b: return try .mergeEnd(nonce: take(), isBusy: take())
+        case 0x2b: return try .mergeEnd(nonce: take())
         case 0x30: return try .readIndex(nonce: take())
         case 0x31: return try .readAnswer(nonce: take(), take())
         default: throw .unknownType(code, at: 0)
@@ -165,25 +140,13 @@ extension MessageHeader: WireValue {
 
 extension Message.Heartbeat: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.put(
-            sequence,
-            commit,
-            head,
-            hashPrefix,
-            hasQuorum,
-            health,
-            heardFrom,
-            promised,
-            sentAt,
-            echoed
-        )
+        writer.put(sequence, commit, head, hasQuorum, promised, sentAt, echoed)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (sequence, commit, head) = try (reader.take(), reader.take(), reader.take())
-        (hashPrefix, hasQuorum, health) = try (reader.take(), reader.take(), reader.take())
-        heardFrom = try reader.take()
-        (promised, sentAt, echoed) = try (reader.take(), reader.take(), reader.take())
+        (hasQuorum, promised) = try (reader.take(), reader.take())
+        (sentAt, echoed) = try (reader.take(), reader.take())
     }
 }
 
@@ -212,27 +175,24 @@ extension Entry: WireValue {
 }
 
 extension Message.Reply.Status: WireValue {}
-extension Message.Reason: WireValue {}
-extension LeaveReason: WireValue {}
 
 extension Message.Reply: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.put(sequence, status, view, position, isPrimary, result)
+        writer.put(sequence, status, position, isPrimary, result)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (sequence, status, view) = try (reader.take(), reader.take(), reader.take())
+        (sequence, status) = try (reader.take(), reader.take())
         (position, isPrimary) = try (reader.take(), reader.take())
         result = try reader.readBlob(limit: ConsensusLimits.resultBytes)
     }
 }
 
 extension Message.Probe: WireValue {
-    func encode(into writer: inout ByteWriter) { writer.put(nonce, target, leaderAge, hasQuorum) }
+    func encode(into writer: inout ByteWriter) { writer.put(nonce, target, hasQuorum) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (nonce, target, leaderAge) = try (reader.take(), reader.take(), reader.take())
-        hasQuorum = try reader.take()
+        (nonce, target, hasQuorum) = try (reader.take(), reader.take(), reader.take())
     }
 }
 
@@ -273,12 +233,11 @@ extension Message.Would: WireValue {
 
 extension Message.Promise: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.put(lastView, head, headHash, commit, heardFrom, ability, isForced, required)
+        writer.put(lastView, head, headHash, ability, isForced, required)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (lastView, head, headHash) = try (reader.take(), reader.take(), reader.take())
-        (commit, heardFrom) = try (reader.take(), reader.take())
         (ability, isForced) = try (reader.take(), reader.take())
         required = try reader.take(atMost: ConsensusLimits.requiredConfigurations)
     }

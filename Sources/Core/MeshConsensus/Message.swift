@@ -40,7 +40,7 @@ enum Message: Sendable {
     case heartbeatAnswer(Heartbeat)
     case append(Append)
     case acknowledgment(match: UInt64, durable: UInt64)
-    case missing([ClosedRange<UInt64>])
+    case missing(from: UInt64)
     case propose(floor: UInt64, Command)
     case reply(Reply)
     case probe(Probe)
@@ -59,18 +59,16 @@ enum Message: Sendable {
     case entries(Append)
     case install(Install)
     case installed(head: UInt64, hash: Digest)
-    case handover(to: UInt64, Position)
-    case leave(LeaveReason, Position)
-    case leaveAnswer(LeaveReason, Position)
-    case kicked(LeaveReason, Position)
-    case ended(LeaveReason, Position)
+    case handover(to: UInt64)
+    case leave, leaveAnswer, kicked
     case join(Join)
     case offer(Offer)
     case chunk(Chunk)
     case chunkRequest(ChunkRequest)
     case mergeOffer(MergeOffer)
     case branch(Branch)
-    case mergeEnd(nonce: UInt64, isBusy: Bool)
+    /// The sender is busy with another merge.
+    case mergeEnd(nonce: UInt64)
     case readIndex(nonce: UInt64)
     case readAnswer(nonce: UInt64, Position)
 }
@@ -84,9 +82,6 @@ extension Message {
     /// "My view exists": what separated components find each other by.
     struct Beacon: Hashable, Sendable {
         var epoch: Epoch
-        var head: UInt64
-        var hashPrefix: UInt64
-        var size: UInt16
         var isPrimary: Bool
     }
 
@@ -96,11 +91,7 @@ extension Message {
         /// In an answer, the index up to which the log is on disk.
         var commit: UInt64
         var head: UInt64
-        var hashPrefix: UInt64
         var hasQuorum: Bool
-        var health: UInt8
-        /// By rank in the view: whom the sender hears.
-        var heardFrom: UInt64
         var promised: Epoch
         /// The sender's clock in nanoseconds; an answer repeats the one it answers in `echoed`.
         var sentAt: UInt64
@@ -119,7 +110,6 @@ extension Message {
     struct Reply: Hashable, Sendable {
         var sequence: UInt64
         var status: Status
-        var view: Epoch
         var position: Position
         var isPrimary: Bool
         var result: [UInt8]
@@ -139,8 +129,7 @@ extension Message {
     struct Probe: Hashable, Sendable {
         var nonce: UInt64
         var target: UInt64
-        /// Milliseconds since the sender heard its leader; .max: never.
-        var leaderAge: UInt16
+        /// Whether the sender's leader has a quorum, as far as it knows.
         var hasQuorum: Bool
     }
 
@@ -153,23 +142,9 @@ extension Message {
         var promised: Epoch
     }
 
-    /// Why a view is being formed.
-    enum Reason: UInt8, Sendable {
-        /// The leader fell silent.
-        case suspicion = 0
-        /// The leader changes its own view.
-        case change = 1
-        /// The leader handed over.
-        case handover = 2
-        /// Two branches met.
-        case merge = 3
-    }
-
     /// A proposer asks: "promise me this epoch".
     struct Prepare: Hashable, Sendable {
         var tags: [UInt64]
-        var head: Position
-        var reason: Reason
         /// Views whose leaders consent.
         var proof: [Epoch]
     }
@@ -179,8 +154,6 @@ extension Message {
         var lastView: Epoch
         var head: Position
         var headHash: Digest
-        var commit: UInt64
-        var heardFrom: UInt64
         var ability: UInt8
         /// Whether ``lastView`` goes on without the weight: a branch of its own, never a source.
         var isForced: Bool

@@ -4,12 +4,7 @@ import Testing
 @testable import MeshConsensus
 
 @Suite("Electing a leader") struct ElectionComponentTests {
-    private static let prepare = Message.Prepare(
-        tags: [2, 3],
-        head: .zero,
-        reason: .suspicion,
-        proof: []
-    )
+    private static let prepare = Message.Prepare(tags: [2, 3], proof: [])
 
     @Test("a follower vetoes while it hears its leader, then promises, and rejects a lower epoch")
     func voting() {

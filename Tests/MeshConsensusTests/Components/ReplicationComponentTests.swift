@@ -102,7 +102,6 @@ import Testing
             Message.Reply(
                 sequence: 1,
                 status: .done,
-                view: position.epoch,
                 position: position,
                 isPrimary: true,
                 result: []

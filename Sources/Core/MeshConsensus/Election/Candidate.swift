@@ -196,12 +196,7 @@ struct Candidate: Sendable {
             return collectPromises(&context)
         }
         guard takeResend(context) else { return .wait }
-        let prepare: Message.Prepare = Message.Prepare(
-            tags: asked.map(\.tag).sorted(),
-            head: context.log.chain.headPosition,
-            reason: proposal.reason,
-            proof: proposal.proof
-        )
+        let prepare: Message.Prepare = .init(tags: asked.map(\.tag).sorted(), proof: proposal.proof)
         for process in missing { context.send(.prepare(prepare), to: process, epoch: epoch) }
         return .wait
     }

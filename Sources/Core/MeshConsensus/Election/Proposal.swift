@@ -2,6 +2,9 @@ import MeshWire
 
 /// A view that this process wants to form: its members, and the promises that it has collected.
 struct Proposal: Sendable {
+    /// Why the view is formed: the leader is silent, changes its view, leaves, or has met another branch.
+    enum Reason: Sendable { case suspicion, change, handover, merge }
+
     /// What overrules the quorum rule.
     enum Force: Sendable {
         case none
@@ -13,7 +16,7 @@ struct Proposal: Sendable {
         case primary
     }
 
-    let reason: Message.Reason
+    let reason: Reason
     let force: Force
     /// The views whose leaders consent.
     let proof: [Epoch]
@@ -30,7 +33,7 @@ struct Proposal: Sendable {
     private let branch: HandedBranch?
 
     init(
-        _ reason: Message.Reason,
+        _ reason: Reason,
         members: [Member],
         leavers: [ProcessID] = [],
         departed: [ProcessID] = [],
@@ -260,8 +263,6 @@ extension Message.Promise {
             lastView: context.log.epoch,
             head: context.log.chain.headPosition,
             headHash: context.log.chain.headHash,
-            commit: context.log.commit,
-            heardFrom: context.heardMembers,
             ability: context.ability,
             isForced: context.log.isForcedBranch,
             required: context.log.required

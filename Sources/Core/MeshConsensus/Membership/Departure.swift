@@ -21,17 +21,16 @@ struct Departure: Sendable {
         }
         guard age <= context.timeout(.leave) else { return true }
         guard context.now >= resendAt else { return false }
-        let head: Position = context.log.chain.headPosition
         if !context.isLeading, let leader = context.view?.leader {
             resendAt = context.now + context.timeout(.leaveResend)
-            context.send(.leave(.requested, head), to: leader)
+            context.send(.leave, to: leader)
         } else if let successors, let first = successors.first {
             // After a while, another member is asked.
             let isKept: Bool =
                 successor.map(successors.contains) == true && age < context.timeout(.handover)
             let next: ProcessID = successors.first { ($0 == successor) == isKept } ?? first
             (successor, resendAt) = (next, context.now + context.timeout(.handoverResend))
-            context.send(.handover(to: next.tag, head), to: next)
+            context.send(.handover(to: next.tag), to: next)
         }
         return false
     }

@@ -104,7 +104,7 @@ struct MembershipManager: Sendable {
             context.view?.contains(process) == true || isAbsent, !expelled.contains(process)
         else { return }
         expelled.append(process)
-        context.send(.kicked(.kicked, context.log.commitPosition), to: process)
+        context.send(.kicked, to: process)
     }
 
     mutating func tick(_ context: inout Context) {
@@ -113,11 +113,10 @@ struct MembershipManager: Sendable {
             guard let due = challenge.nextProbe, now >= due else { return }
             challenge.probeCount += 1
             let nonce: UInt64 = context.random.next()
-            let probe: Message.Probe = .init(
+            let probe: Message.Probe = Probing.probe(
+                of: challenge.member.tag,
                 nonce: nonce,
-                target: challenge.member.tag,
-                leaderAge: 0,
-                hasQuorum: false
+                context
             )
             context.send(.probe(probe), to: challenge.member)
         }

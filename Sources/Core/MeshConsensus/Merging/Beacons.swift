@@ -74,7 +74,7 @@ enum Beacons {
             header.roomTag == context.log.roomTag, header.epoch.proposer == process.tag,
             takeAnswer(to: process, &context)
         else { return }
-        context.send(.kicked(.kicked, context.log.commitPosition), to: process)
+        context.send(.kicked, to: process)
     }
 
     private static func isOutside(_ link: Link, _ context: Context) -> Bool {
@@ -89,18 +89,7 @@ enum Beacons {
         // Under the majority policy, a beacon that is not primary announces a forced branch.
         let isCommitted: Bool = context.log.isViewCommitted
         guard let view = context.view, isCommitted || !context.log.policy.isMajority else { return }
-        let beacon: Message.Beacon = Message.Beacon(
-            epoch: view.epoch,
-            head: context.log.head,
-            hashPrefix: context.log.chain.headHash.prefix,
-            size: UInt16(view.members.count),
-            isPrimary: isCommitted && view.primary && !view.forced
-        )
-        context.send(.beacon(beacon), to: process)
+        let isPrimary: Bool = isCommitted && view.primary && !view.forced
+        context.send(.beacon(.init(epoch: view.epoch, isPrimary: isPrimary)), to: process)
     }
-}
-
-extension Digest {
-    /// The first eight bytes as a number, enough to notice a difference.
-    var prefix: UInt64 { words.0 }
 }

@@ -65,7 +65,7 @@ struct MergeNegotiator: Sendable {
         case .mergeOffer(let offer): receive(offer, from: inbound.sender, status, &context)
         case _ where status.isElecting || peer != inbound.sender: break
         case .branch(let branch): return receive(branch, &context)
-        case .mergeEnd(let nonce, _) where negotiation?.nonce == nonce:
+        case .mergeEnd(let nonce) where negotiation?.nonce == nonce:
             let pauses: ClosedRange<Duration> =
                 Timeout.shortestBusyBackOff...context.timeout(.longestBusyBackOff)
             (negotiation, backOffUntil) = (nil, context.now + context.random.duration(in: pauses))
@@ -87,7 +87,7 @@ struct MergeNegotiator: Sendable {
             // One unresponsive branch must not hold up the others.
             guard status.isSteady, process.tag != failedPeer || context.now >= backOffUntil,
                 negotiation?.yields(to: process) ?? true
-            else { return context.send(.mergeEnd(nonce: offer.nonce, isBusy: true), to: process) }
+            else { return context.send(.mergeEnd(nonce: offer.nonce), to: process) }
             start(with: process, status, &context)
         }
         guard !status.isElecting else { return }

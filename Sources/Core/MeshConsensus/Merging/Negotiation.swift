@@ -114,13 +114,7 @@ struct Negotiation: Sendable {
             return context.send(.branch(branch), to: peer)
         }
         resendAt = context.now + Timeout.branchKeepAlive
-        let keepAlive: Message.Probe = .init(
-            nonce: nonce,
-            target: peer.tag,
-            leaderAge: 0,
-            hasQuorum: true
-        )
-        context.send(.probe(keepAlive), to: peer)
+        context.send(.probe(Probing.probe(of: peer.tag, nonce: nonce, context)), to: peer)
     }
 
     /// Whether the summary travels on the reliable lane.

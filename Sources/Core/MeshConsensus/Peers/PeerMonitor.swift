@@ -56,13 +56,7 @@ struct PeerMonitor: Sendable {
         context.peers.refresh(diskDelay: context.log.diskDelay(now: context.now), now: context.now)
         // The failure proves nothing about the target, but shows the requester that it is not cut off.
         while let first = indirect.first, first.expiry <= context.now {
-            let request: Message.Probe = indirect.removeFirst().request
-            let failure: Message.Probe = Probing.probe(
-                of: request.target,
-                nonce: request.nonce,
-                context
-            )
-            context.send(.probeFailure(failure), to: first.requester)
+            context.send(.probeFailure(indirect.removeFirst().request), to: first.requester)
         }
         for tag in watched(context) {
             guard let link = context.peers[tag] else { continue }

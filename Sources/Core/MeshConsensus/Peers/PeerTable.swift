@@ -28,16 +28,6 @@ struct PeerTable: Sendable {
 
     func isDistrusted(_ tag: UInt64) -> Bool { distrusted.contains(tag) }
 
-    /// Returns the members that were heard lately, as bits in rank order.
-    func heardMembers(of view: View?, me: ProcessID, now: Instant) -> UInt64 {
-        var bits: UInt64 = 0
-        for (rank, tag) in (view?.tags ?? []).prefix(64).enumerated()
-        where tag == me.tag || links[tag].map({ now - $0.lastHeard < Timeout.period }) == true {
-            bits |= 1 << UInt64(rank)
-        }
-        return bits
-    }
-
     mutating func update(_ tag: UInt64, _ change: (inout Link) -> Void) {
         links.update(tag, change)
     }

@@ -6,16 +6,7 @@ enum Probing {
 
     /// Returns a probe, or the answer to one, that tells what this process knows of its leader.
     static func probe(of target: UInt64, nonce: UInt64, _ context: Context) -> Message.Probe {
-        let leader: Link? = context.view.flatMap { context.peers[$0.epoch.proposer] }
-        let age: UInt16? = leader.map {
-            UInt16(clamping: Int64((context.now - $0.detector.lastResponse).milliseconds))
-        }
-        return Message.Probe(
-            nonce: nonce,
-            target: target,
-            leaderAge: age ?? (context.isLeading ? 0 : .max),
-            hasQuorum: context.peers.leaderHasQuorum
-        )
+        Message.Probe(nonce: nonce, target: target, hasQuorum: context.peers.leaderHasQuorum)
     }
 
     /// Returns a probe whose nonce is the time, so that its answer measures the round trip.

@@ -44,9 +44,6 @@ struct Context: Sendable {
         log.isViewCommitted && view?.primary == true && role != .suspended && log.isMember
     }
 
-    /// The members that were heard lately, as bits in rank order.
-    var heardMembers: UInt64 { peers.heardMembers(of: view, me: me, now: now) }
-
     mutating func advance(to time: Instant) { now = max(now, time) }
 
     /// Passes a peer's link and the time to `change`; returns `nil` if there is no link.

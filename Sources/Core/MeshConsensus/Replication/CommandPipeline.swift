@@ -145,9 +145,7 @@ struct CommandPipeline: Sendable {
             mayCommit = leader?.receiveInstalled(index, hash: hash, from: process, &context)
         case .acknowledgment(let index, let stored):
             mayCommit = leader?.acknowledge(index, stored: stored, from: process, &context)
-        case .missing(let ranges):
-            guard let index = ranges.first?.lowerBound else { break }
-            leader?.receiveGap(at: index, from: process, &context)
+        case .missing(let index): leader?.receiveGap(at: index, from: process, &context)
         default: break
         }
         if mayCommit == true { updateCommit(&context) }

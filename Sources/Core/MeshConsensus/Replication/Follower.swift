@@ -19,16 +19,12 @@ struct Follower: Sendable {
         epoch: Epoch,
         _ context: inout Context
     ) {
-        let isInstalled: Bool = context.view?.epoch == epoch
-        let acknowledges: Bool = isInstalled && context.log.isActive
+        let acknowledges: Bool = context.view?.epoch == epoch && context.log.isActive
         let answer: Message.Heartbeat = Message.Heartbeat(
             sequence: heartbeat.sequence,
             commit: acknowledges ? context.log.storedHead : 0,
             head: acknowledges ? context.log.head : 0,
-            hashPrefix: isInstalled ? context.log.chain.headHash.prefix : 0,
             hasQuorum: context.peers.leaderHasQuorum,
-            health: UInt8(context.peers.health),
-            heardFrom: isInstalled ? context.heardMembers : 0,
             promised: context.log.promised,
             sentAt: UInt64(bitPattern: context.now.nanoseconds),
             echoed: heartbeat.sentAt
@@ -58,7 +54,7 @@ struct Follower: Sendable {
         if isWhole { early.insert(append, in: context.log.epoch) }
         if context.now - gapReportedAt >= Timeout.gapReport {
             gapReportedAt = context.now
-            context.send(.missing([(head + 1)...max(append.previous, head + 1)]), to: leader)
+            context.send(.missing(from: head + 1), to: leader)
         }
         return false
     }

@@ -175,10 +175,7 @@ struct Leader: Sendable {
             sequence: sequence,
             commit: context.log.commit,
             head: context.log.head,
-            hashPrefix: context.log.chain.headHash.prefix,
             hasQuorum: hasQuorum && context.log.isActive,
-            health: UInt8(context.peers.health),
-            heardFrom: context.heardMembers,
             promised: context.log.promised,
             sentAt: UInt64(bitPattern: context.now.nanoseconds),
             echoed: 0

@@ -147,7 +147,6 @@ struct Sequencer: Sendable {
         let reply: Message.Reply = Message.Reply(
             sequence: sequence,
             status: status,
-            view: context.log.epoch,
             position: outcome?.position ?? .zero,
             isPrimary: context.isPrimary,
             result: outcome?.result ?? []

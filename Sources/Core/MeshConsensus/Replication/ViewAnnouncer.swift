@@ -39,9 +39,7 @@ struct ViewAnnouncer: Sendable {
     /// Tells the outsiders that the view has committed.
     mutating func dismiss(_ context: inout Context) {
         guard !outside.isEmpty else { return }
-        for process in outside {
-            context.send(.leaveAnswer(.requested, context.log.commitPosition), to: process)
-        }
+        for process in outside { context.send(.leaveAnswer, to: process) }
         let isLate: Bool = context.now - startedAt > context.timeout(.dismissal)
         if isLate || outside.allSatisfy({ confirmed.contains($0.tag) }) { outside = [] }
     }
