@@ -84,7 +84,8 @@ struct FailureDetector: Sendable {
         guard probeCount == 0 || now >= nextProbe else { return nil }
         // Answers to faster probes would only lengthen the queue that delays the heartbeat.
         let delay: Duration = slack + queueAllowance(now: now)
-        nextProbe = now + (probeCount < 5 ? Timeout.probeBurst : .probeRetry).duration(slack: delay)
+        let burst: Timeout = refusedAt == nil ? .probeBurst : .closedPortProbe
+        nextProbe = now + (probeCount < 5 ? burst : .probeRetry).duration(slack: delay)
         defer { probeCount += 1 }
         return probeCount == 0 || probeCount == 4 || probeCount % 8 == 7
             ? .directAndHelpers : .direct

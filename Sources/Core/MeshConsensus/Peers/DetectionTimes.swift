@@ -8,6 +8,7 @@ struct DetectionTimes {
     private let expected: Duration
     /// The silence after which a member is suspected on a LAN.
     private let base: Duration
+    private let isPair: Bool
     private let maximum: Duration
     /// The silence after which a follower of a large view votes for others, if it has a shorter one.
     private let slowLease: Duration?
@@ -22,10 +23,9 @@ struct DetectionTimes {
         let isSuccessor: Bool =
             count > 16 && context.view?.isFastSuccessor(context.me.tag) == true
         expected = isSuccessor ? shortest : heartbeat
-        base =
-            count <= 2
-            ? context.configuration.detectionPair
-            : max(detection, expected * 3 / 2 + Timeout.probing)
+        isPair = count <= 2
+        let pair: Duration = context.configuration.detectionPair
+        base = isPair ? pair : max(detection, expected * 3 / 2 + Timeout.probing)
         // A follower that seldom hears the leader believes the successors, which have probed it.
         slowLease =
             expected > shortest && context.peers.health == 0
@@ -57,8 +57,10 @@ struct DetectionTimes {
     }
 
     /// Returns how long a peer whose port was reported closed has to answer, directly or through a helper.
+    ///
+    /// A pair waits longer, because no third member can refuse the pre-vote.
     func confirmation(_ link: Link) -> Duration {
-        (Timeout.closedPort + link.timer.timeout * 2) * (1 + peers.health)
+        (Timeout.closedPort + link.timer.timeout) * ((isPair ? 2 : 1) + peers.health)
             + link.detector.queueAllowance(now: now)
     }
 

@@ -65,8 +65,9 @@ struct Timeout: Sendable {
     /// A follower votes for others this long before it would suspect its leader itself.
     static let leaseMargin: Duration = .milliseconds(100)
     static let slowHeartbeatMargin: Duration = .milliseconds(50)
-    /// How long, besides two round trips, probes may go unanswered after a leader's port was reported closed.
-    static let closedPort: Duration = .milliseconds(20)
+    /// How long, besides a round trip, probes may go unanswered after a leader's port was reported closed.
+    static let closedPort: Duration = .milliseconds(10)
+    static let closedPortProbe: Timeout = Timeout(4, over: 8)
     /// A member that is heard this soon after its eviction was suspected falsely.
     static let falseSuspicion: Duration = .seconds(10)
     static let cautionLifetime: Duration = .seconds(300)
