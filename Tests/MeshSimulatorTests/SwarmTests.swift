@@ -52,6 +52,7 @@ import Testing
             let share = swarms.count { $0.classes.contains(kind) }
             #expect((35...120).contains(share), "\(kind): \(share)")
         }
+        #expect((30...70).contains(swarms.count { $0.classes.contains(.icmp) }))
         let small = (1...200).map { Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil) }
         for kind in rare { #expect((5...30).contains(small.count { $0.classes.contains(kind) })) }
         let hosts = (1...200).map {

@@ -18,7 +18,8 @@ import Testing
         Wrong(
             line: "E create",
             answer: "expected a node, or one of expect, never, repeat, cut, heal, link, crash, "
-                + "restart, pause, move, clock, drop, hold, release, forge, replay, found `E`"
+                + "restart, pause, move, clock, drop, hold, release, forge, replay, disk, "
+                + "firewall, unfirewall, icmp, found `E`"
         ),
         Wrong(
             line: "A invent",
@@ -26,6 +27,8 @@ import Testing
                 "expected a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, "
                 + "take, give, ack, send, state, found `invent`"
         ),
+        Wrong(line: "disk A full", answer: "A has no disk; name it after `disks` in the header"),
+        Wrong(line: "icmp forge 101%", answer: "expected a share from 0% to 100%, found `101%`"),
         Wrong(line: "A put k", answer: "expected a value, found the end of the line"),
         Wrong(
             line: "A put k 1 level some",

@@ -30,10 +30,13 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         switch verb {
         case .create:
             command = .createRoom(request, name: scenario.name, policy: scenario.policy)
-        case .join(let via): command = .resumeRoom(request, try record(for: index, via))
+        case .join(let via):
+            command = .resumeRoom(request, try record(for: index, via), state: try state(of: index))
         case .leave: command = .leaveRoom(request)
         case .adoptPrimary: command = .adoptPrimary
-        case .kick: throw failure("`kick` requires `layer consensus`")
+        case .kick(let name):
+            guard let process = processes[name] else { throw failure("\(name) has not run") }
+            command = .remove(request, process.nodeID)
         case .put(let key, let value, let demands):
             let (session, key) = try split(key)
             command = submit(request, .put(key: key, value: Array(value.utf8)), session, demands)
@@ -123,6 +126,14 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         .submit(request, command, session: session, level: demands.level)
     }
 
+    private func state(of index: Int) throws(ScenarioFailure) -> RecoveredState? {
+        do {
+            return try cluster.storedState(of: index)
+        } catch {
+            throw failure("\(error)")
+        }
+    }
+
     /// The record that a node comes back with: its own, else that of any other.
     private func record(for index: Int, _ via: Int?) throws(ScenarioFailure) -> RoomRecord {
         let known = [via, index].compactMap { $0 } + Array(scenario.nodes.indices)
@@ -156,6 +167,8 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         case .readReady(let request, .failure(let failure)):
             answer(request, .refused(refusal(failure)))
         case .joined(let request), .left(let request): answer(request, .ok(nil))
+        case .removed(let request, let isDone):
+            answer(request, isDone ? .ok(nil) : .refused(ScenarioRefusal(reason: .notMember)))
         case .joinFailed(let request, let why): answer(request, .refused(ScenarioRefusal(why)))
         case .messaging(.received(let batch)):
             record(.message, on: life.node)
@@ -182,7 +195,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             record(.discarded, on: life.node)
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
             .messaging, .attachment, .peer,
-            .clock, .versionMismatch, .store, .audit, .invitedBack, .removed:
+            .clock, .versionMismatch, .store, .audit, .invitedBack:
             break
         }
     }

@@ -5,7 +5,8 @@ import MeshWire
 // What happens to machines and links.
 extension ScenarioParser {
     static let networkWords =
-        "cut, heal, link, crash, restart, pause, move, clock, drop, hold, release, forge, replay"
+        "cut, heal, link, crash, restart, pause, move, clock, drop, hold, release, forge, replay, "
+        + "disk, firewall, unfirewall, icmp"
 
     mutating func networkAction(
         _ words: inout ScenarioWords
@@ -31,6 +32,12 @@ extension ScenarioParser {
             guard words.take("jump") else { throw words.expected("`jump TIME`") }
             return .faults([.jump(node, try words.time())])
         }
+        if words.take("disk") { return .faults(try diskFaults(&words)) }
+        if words.take("firewall") { return .faults(try nodes(&words).map { .firewall($0, true) }) }
+        if words.take("unfirewall") {
+            return .faults(try nodes(&words).map { .firewall($0, false) })
+        }
+        if words.take("icmp") { return .faults([.icmp(forgedPercent: try forgedPercent(&words))]) }
         if words.take("drop") {
             let types = try types(&words)
             return .drop(types, try optionalPattern(&words))
@@ -43,6 +50,39 @@ extension ScenarioParser {
         if words.take("forge") { return .forge(try forgery(&words, readdresses: true)) }
         if words.take("replay") { return .forge(try forgery(&words, readdresses: false)) }
         return nil
+    }
+
+    /// `A,B latency TIME`, `full`, `free` or `lose N`.
+    private func diskFaults(
+        _ words: inout ScenarioWords
+    ) throws(ScenarioSyntaxError) -> [FaultAction] {
+        let nodes: [Int] = try nodes(&words)
+        if let node = nodes.first(where: { !scenario.disks.contains($0) }) {
+            let reason: String =
+                "\(scenario.nodes[node]) has no disk; name it after `disks` in the header"
+            throw ScenarioSyntaxError(line: words.line, reason: reason)
+        }
+        if words.take("full") { return nodes.map { .diskFull($0, true) } }
+        if words.take("free") { return nodes.map { .diskFull($0, false) } }
+        if words.take("latency") {
+            let time: Duration = try words.time()
+            return nodes.map { .diskLatency($0, time) }
+        }
+        guard words.take("lose") else {
+            throw words.expected("`latency TIME`, `full`, `free` or `lose N`")
+        }
+        let count: UInt8 = try words.number("a number of writes up to 255")
+        return nodes.map { .rollback($0, writes: Int(count)) }
+    }
+
+    /// `forge N%`, or nothing.
+    private func forgedPercent(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) -> Int {
+        guard words.take("forge") else { return 0 }
+        guard let word = words.first, word.hasSuffix("%"), let percent = Int(word.dropLast()),
+            (0...100).contains(percent)
+        else { throw words.expected("a share from 0% to 100%") }
+        _ = try words.next("a share")
+        return percent
     }
 
     /// `A,B | C,D`, or directions `A->B,C<->D`.

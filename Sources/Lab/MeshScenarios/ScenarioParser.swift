@@ -29,6 +29,9 @@ struct ScenarioParser {
         guard !scenario.name.isEmpty else {
             throw ScenarioSyntaxError(line: 1, reason: "expected `scenario NAME` in the header")
         }
+        guard scenario.disks.isEmpty || scenario.layer == .engine else {
+            throw ScenarioSyntaxError(line: 1, reason: "`disks` requires `layer engine`")
+        }
         scenario.body = bodies[0].statements
         var references: ScenarioReferences = ScenarioReferences(scenario, restarts: budget.restarts)
         try references.check()
@@ -103,7 +106,7 @@ struct ScenarioParser {
 
     private static let settings = [
         "scenario", "seed", "policy", "layer", "nodes", "down", "clone", "clock", "ability", "link",
-        "long",
+        "long", "disks",
     ]
 
     private mutating func readSettings(
@@ -152,6 +155,9 @@ struct ScenarioParser {
         case "down":
             _ = try words.next("down")
             scenario.down += try nodes(&words)
+        case "disks":
+            _ = try words.next("disks")
+            scenario.disks += try nodes(&words)
         case "clone":
             _ = try words.next("clone")
             let clone = try node(&words)

@@ -106,6 +106,7 @@ package struct Swarm: Sendable {
             classes += ofDisks.filter { $0 == .disks || generator.mixed("swarm.\($0)") < 60 }
         }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
+        if isWide, generator.mixed("swarm.icmp") < 25 { classes.append(.icmp) }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
         safety = start...(start + length)
         let classes = classes
