@@ -35,6 +35,7 @@ struct DamagedDiskTests {
         try room[2].shell(Self.up)
         #expect(try room[2].run("values", "set", "balance", "lost").code != 0)
         #expect(try room[0].run("status").output.contains("only if all members are present"))
+        try room[0].eventually("grep 'only if all members' state/huddle/node.log")
         try room[1].shell(Self.up)
         for home in room.homes { try home.eventually("huddle values get balance | grep -x new") }
         try room[0].eventually("! huddle status | grep 'only if all'")
@@ -79,6 +80,7 @@ struct DamagedDiskTests {
         arguments: [
             ("rm *.db", "was missing"), ("truncate -s 0 *.db", "was damaged"),
             ("f=$(ls *.db); rm $f; mkdir $f", "was damaged"), ("rm *.mark", "may be outdated"),
+            ("rm *.db *.mark", "was missing"),
         ]
     )
     func lost(damage: String, warning: String) throws {
@@ -102,6 +104,21 @@ struct DamagedDiskTests {
         try room.start()
         #expect(
             try room[0].shell("huddle values get topic; huddle values get other") == "tea\nmilk\n"
+        )
+    }
+
+    @Test("a database that is set aside never replaces an earlier one")
+    func tenthCopy() throws {
+        let room = try Household(["ada"])
+        try room[0].shell(
+            """
+            huddle down; cd \(Self.rooms); file=$(ls *.db); echo tenth >$file
+            for number in "" $(seq 2 9); do echo earlier >$file.damaged$number; done
+            """
+        )
+        try room[0].shell(Self.up)
+        #expect(
+            try room[0].shell("cd \(Self.rooms); cat *.damaged9 *.damaged10") == "earlier\ntenth\n"
         )
     }
 

@@ -69,14 +69,14 @@ extension Session {
 struct NodeTests {
     @Test("a stored room's rule is read as it was written; one of a later version is an error")
     func storedPolicy() throws {
-        #expect(try RoomStorage.decode([]).policy == .available)
+        #expect(try RecordState(decoding: []).policy == .available)
         for policy in [.available, .majority, .majority(survivor: .seconds(30))]
             as [MeshConsensus.PartitionPolicy]
         {
-            #expect(try RoomStorage.decode(RoomStorage.encode(policy, nil)).policy == policy)
+            #expect(try RecordState(decoding: RecordState(policy: policy).encoded).policy == policy)
         }
         for wrong in [[9], [1, 0], [0, 0], [0, 3]] as [[UInt8]] {
-            #expect(throws: WireError.self, "\(wrong)") { try RoomStorage.decode(wrong) }
+            #expect(throws: WireError.self, "\(wrong)") { try RecordState(decoding: wrong) }
         }
     }
 

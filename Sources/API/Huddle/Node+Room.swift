@@ -184,6 +184,22 @@ extension Node {
 
     // MARK: Storage
 
+    /// What is or was wrong with this node's stored copy of the room, as sentences for people.
+    ///
+    /// The node recovers from the other members by itself. Show these to the user, because a write that
+    /// only this node had may be gone.
+    public var storageWarnings: [String] {
+        let current: [String?] = [
+            storage.damagedPath.map { "the room's database was damaged, and is now '\($0)'" },
+            storage.failure.map { "the room cannot be stored: \($0)" },
+            isStale ? Self.staleWarning : nil,
+        ]
+        return storage.notes + current.compactMap(\.self)
+    }
+
+    package static let staleWarning: String =
+        "this node's stored state may be outdated, so its vote counts only if all members are present"
+
     package var storeFailure: String? { storage.failure }
 
     /// Where a damaged database was moved at the start.

@@ -78,14 +78,13 @@ final class SQLiteDatabase: StateDatabase {
     @discardableResult
     private static func moveAside(_ path: String) -> String {
         let manager: FileManager = .default
-        let names: [String] = (1...9).map { path + ".damaged" + ($0 == 1 ? "" : "\($0)") }
-        let target: String =
-            names.first { name in
-                ["", "-wal"].allSatisfy { !manager.fileExists(atPath: name + $0) }
-            } ?? names[8]
+        var (target, number): (String, Int) = (path + ".damaged", 1)
+        while ["", "-wal"].contains(where: { manager.fileExists(atPath: target + $0) }) {
+            number += 1
+            target = path + ".damaged\(number)"
+        }
         // If a file stays, the next write reports it.
         for suffix in ["", "-wal"] {
-            try? manager.removeItem(atPath: target + suffix)
             try? manager.moveItem(atPath: path + suffix, toPath: target + suffix)
         }
         for other in [path + "-shm", WriteMark(ofDatabase: path).path] {

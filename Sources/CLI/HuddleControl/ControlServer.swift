@@ -103,10 +103,11 @@ package actor ControlServer {
                 try? listen()
             }
             await node.repairStorage()
-            let current: [String] =
-                await node.storageNotes
-                + [node.storeFailure.map { _ in "the room cannot be stored; see 'huddle status'" }]
-                .compactMap(\.self)
+            var current: [String] = await node.storageNotes
+            if await node.storeFailure != nil {
+                current.append("the room cannot be stored; see 'huddle status'")
+            }
+            if await node.isStale { current.append(Node.staleWarning) }
             for line in current where !logged.contains(line) { log(line) }
             logged = current
         }

@@ -17,8 +17,6 @@ final class RoomStorage {
         func resume() { continuation.withLock { $0.take() }?.resume() }
     }
 
-    private static let evicted: UInt8 = 0xff
-
     /// The record of the current room.
     var record: MeshEngine.RoomRecord?
     /// What was saved last.
@@ -40,6 +38,8 @@ final class RoomStorage {
     private let isReal: Bool
     /// The room whose database was loaded or written.
     private var openRoom: RoomID?
+    /// The loaded room, if its record says that it has a database.
+    private var durableRoom: RoomID?
     private var lastPath: (room: RoomID, path: String)?
 
     init(_ store: RoomStore?, database: (any StateDatabase)?) {
@@ -81,12 +81,17 @@ final class RoomStorage {
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
     func save(_ record: MeshEngine.RoomRecord, name: String, isEvicted: Bool = false) {
         self.record = record
+        let state: RecordState = RecordState(
+            policy: record.policy ?? .available,
+            roster: record.roster,
+            isDurable: database != nil,
+            isEvicted: isEvicted
+        )
         let stored: MeshStore.RoomRecord = MeshStore.RoomRecord(
             secret: record.secret,
             name: name,
             addresses: record.addresses,
-            state: Self.encode(record.policy ?? .available, isEvicted ? nil : record.roster)
-                + (isEvicted ? [Self.evicted] : []),
+            state: state.encoded,
             savedSeconds: SystemClock.unixSeconds()
         )
         if let saved,
@@ -190,7 +195,7 @@ final class RoomStorage {
                 secret: RoomSecret(room: room, counter: 0, secret: random.secret()),
                 name: name,
                 addresses: [],
-                state: Self.encode(.available, nil) + [Self.evicted],
+                state: RecordState(isEvicted: true).encoded,
                 savedSeconds: SystemClock.unixSeconds()
             )
         )
@@ -224,6 +229,9 @@ final class RoomStorage {
         openRoom = room
         do {
             var (state, doubt): (StoredState, DatabaseDoubt?) = try database.load(from: path)
+            if state == StoredState(), durableRoom == room {
+                throw DatabaseError.missing(path: path)
+            }
             state.mayBeStale = doubt != nil
             let recovered: RecoveredState? = try RecoveredState(room: state)
             if let doubt {
@@ -260,7 +268,7 @@ final class RoomStorage {
                 )
             }
             let found: MeshStore.RoomRecord? = try contents.records.first {
-                try room == nil ? !Self.decode($0.state).isEvicted : $0.room == room
+                try room == nil ? !RecordState(decoding: $0.state).isEvicted : $0.room == room
             }
             guard let stored = found else { return nil }
             var record: MeshEngine.RoomRecord = MeshEngine.RoomRecord(
@@ -268,7 +276,9 @@ final class RoomStorage {
                 name: stored.name,
                 addresses: stored.addresses
             )
-            (record.policy, record.roster, _) = try Self.decode(stored.state)
+            let state: RecordState = try RecordState(decoding: stored.state)
+            (record.policy, record.roster) = (state.policy, state.roster)
+            durableRoom = state.isDurable ? stored.room : nil
             return record
         } catch is WireError {
             throw HuddleError(
@@ -279,28 +289,5 @@ final class RoomStorage {
         } catch {
             throw HuddleError(.roomFile, "\(error)")
         }
-    }
-
-    /// The `state` of a record's file: the policy, then the format (2) and the roster.
-    ///
-    /// Format 1 ends after the policy, or is empty. A node that was removed or has left has the byte FF after the policy.
-    static func encode(_ policy: MeshConsensus.PartitionPolicy, _ roster: Roster?) -> [UInt8] {
-        var writer: ByteWriter = ByteWriter()
-        policy.encode(into: &writer)
-        return writer.bytes + (roster.map { [2] + $0.encoded } ?? [])
-    }
-
-    static func decode(
-        _ state: [UInt8]
-    ) throws(WireError) -> (policy: MeshConsensus.PartitionPolicy, roster: Roster?, isEvicted: Bool)
-    {
-        guard !state.isEmpty else { return (.available, nil, false) }
-        var reader: ByteReader = ByteReader(state.raw)
-        let policy: MeshConsensus.PartitionPolicy = try .init(reading: &reader)
-        guard reader.remaining > 0 else { return (policy, nil, false) }
-        let format: UInt8 = try reader.read()
-        guard format != evicted else { return (policy, nil, true) }
-        guard format == 2 else { throw .unknownType(format, at: reader.offset - 1) }
-        return (policy, try Roster(decoding: try reader.readBytes(reader.remaining)), false)
     }
 }

@@ -1,0 +1,41 @@
+import MeshConsensus
+import MeshEngine
+import MeshWire
+
+/// The `state` field of a room's record.
+///
+/// ```
+/// policy · [2 · roster | 3 · roster, if the node has a database | FF, if it was removed or has left]
+/// ```
+/// Format 1 ends after the policy, or is empty.
+struct RecordState {
+    var policy: MeshConsensus.PartitionPolicy = .available
+    var roster: Roster?
+    /// Whether the node stores the room in a database, so that a missing one is damage.
+    var isDurable: Bool = false
+    var isEvicted: Bool = false
+
+    var encoded: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        policy.encode(into: &writer)
+        guard !isEvicted else { return writer.bytes + [0xff] }
+        return writer.bytes + (roster.map { [isDurable ? 3 : 2] + $0.encoded } ?? [])
+    }
+}
+
+extension RecordState {
+    init(decoding bytes: [UInt8]) throws(WireError) {
+        guard !bytes.isEmpty else { return }
+        var reader: ByteReader = ByteReader(bytes.raw)
+        policy = try .init(reading: &reader)
+        guard reader.remaining > 0 else { return }
+        switch try reader.read(UInt8.self) {
+        case 0xff: isEvicted = true
+        case let format where format == 2 || format == 3:
+            (roster, isDurable) = (
+                try Roster(decoding: reader.readBytes(reader.remaining)), format == 3
+            )
+        case let format: throw .unknownType(format, at: reader.offset - 1)
+        }
+    }
+}
