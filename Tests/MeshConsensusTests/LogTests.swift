@@ -79,9 +79,9 @@ import Testing
         var cluster = Cluster(seed: 53, count: 1)
         cluster.submit(0)
         cluster.form()
-        cluster.submit(0, size: Limits.commandBytes + 1)
+        cluster.submit(0, size: Limits.editBytes + 1)
         cluster.submit(0, level: .durable)
-        #expect(cluster.refusals == [.notJoined, .tooLarge(limit: Limits.commandBytes), .noStore])
+        #expect(cluster.refusals == [.notJoined, .tooLarge(limit: Limits.editBytes), .noStore])
         var full = try formed(seed: 54, 2)
         full.groups = [0, 1]
         for _ in 0..<300 { full.submit(1) }

@@ -42,6 +42,7 @@ import Testing
             .compareAndSet(key: "k", expected: .value([7, 8]), value: [1]),
             .delete(key: "k", expected: .anything), .add(key: "k", amount: .min),
             .insert(key: "k", element: [1]), .withdraw(key: "k", element: []),
+            .edit([ValueEdit(key: "k", value: [1]), ValueEdit(key: "old", value: nil)]),
             .append(LogDraft(number: 7, payload: [1, 2])),
             .append(
                 LogDraft(
@@ -131,7 +132,7 @@ import Testing
     @Test("the numbers of the commands are those of the table — 30-consensus §12") func numbers() {
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
-            numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x25)
+            numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x26)
                 + [0x28, 0x2a, 0x30, 0x31, 0x38, 0x40]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))

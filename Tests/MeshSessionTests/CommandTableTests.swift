@@ -71,6 +71,7 @@ import Testing
         row(.delete(key: "k", expected: .anything), .refused(.notJoined), .accepted, .accepted),
         row(.add(key: "k", amount: 1), .refused(.notJoined), .accepted, .accepted),
         row(.insert(key: "k", element: [1]), .refused(.notJoined), .accepted, .accepted),
+        row(.edit([ValueEdit(key: "k", value: [1])]), .refused(.notJoined), .accepted, .accepted),
         row(.withdraw(key: "k", element: [1]), .refused(.notJoined), .accepted, .accepted),
         row(
             .append(LogDraft(number: 1, payload: [1])),

@@ -130,6 +130,20 @@ import Testing
         #expect(bench.room.conflicts.conflicts.isEmpty)
     }
 
+    @Test("the keys of an edit are merged one by one, and one that loses makes it a conflict")
+    func edit() throws {
+        var split = Split { $0.apply(.put(key: "title", value: [0])) }
+        let edit = RoomCommand.edit([
+            ValueEdit(key: "title", value: [2]), ValueEdit(key: "new", value: [3]),
+        ])
+        split.winner.apply(.put(key: "title", value: [1]), by: Bench.b)
+        split.loser.apply(edit, by: Bench.c)
+        let (room, _, outcomes) = try split.merge([split.record(edit, 1)])
+        #expect(bytes(room, "title") == [1] && bytes(room, "new") == [3])
+        #expect(room.conflicts.conflicts.flatMap(\.lost).map(\.content) == [.bytes([2])])
+        #expect(outcomes == [.conflict])
+    }
+
     @Test("counters add up and sets unite, also where elements were taken out")
     func joined() throws {
         var split = Split {

@@ -20,6 +20,20 @@ import Testing
         )
     }
 
+    @Test("an edit that passes a limit changes nothing, unless its deletions make room")
+    func edit() {
+        var bench = Bench.joined()
+        bench.apply(.put(key: "old", value: [1]))
+        let before = bench.room.snapshot()
+        let edits = (0..<Limits.valueKeys).map { ValueEdit(key: "k\($0)", value: [2]) }
+        #expect(bench.apply(.edit(edits)) == .refused(.full(.keys, limit: Limits.valueKeys)))
+        #expect(bench.room.snapshot() == before)
+        let result = bench.apply(.edit(edits + [ValueEdit(key: "old", value: nil)]))
+        #expect(result == .stored(version: bench.last))
+        #expect(bench.current?.values["old"] == nil)
+        #expect(bench.events().count == Limits.valueKeys + 1)
+    }
+
     @Test("compare-and-set writes only what it expected, and names the present version")
     func compareAndSet() {
         var bench = Bench.joined()

@@ -44,6 +44,13 @@ public struct Values: Sendable {
         _ = try await write(.delete(key: key, expected: expected.inner))
     }
 
+    /// Writes and deletes several values in one entry of the log: all of them, or none if it throws a refusal.
+    package func apply(
+        _ edits: [(key: String, value: [UInt8]?)]
+    ) async throws(ValueError) -> Revision {
+        try await write(.edit(edits.map { ValueEdit(key: $0.key, value: $0.value) }))
+    }
+
     /// Deletes whatever value there is; `false`, having changed nothing, if there is none.
     package func deletePresent(_ key: String) async throws(ValueError) -> Bool {
         while true {

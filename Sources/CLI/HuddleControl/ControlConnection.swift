@@ -20,6 +20,8 @@ final class ControlConnection {
     var watches: [Int: Task<Void, Never>] = [:]
     /// The channels whose messages it collects.
     var readers: [ReaderKey: MessageCollector] = [:]
+    /// The parts of a `values.import` so far.
+    var importBatch: ImportBatch = ImportBatch()
     /// Events that must follow the response to their subscription.
     var owed: [String] = []
     /// Created by the first request that needs them.

@@ -70,6 +70,9 @@ extension ControlServer {
         case .listValues(let session, let local):
             let all = try await readValues(session, local).all
             return ValueList(values: all.map { ValueInfo($0.key, $0.value) })
+        case .importValues(let values, let session, let replace, let more):
+            guard let all = try collect(values, on: connection, isLast: more != true) else { break }
+            return try await importValues(all, in: session, isReplacing: replace == true)
         case .setValue(
             let key,
             let value,

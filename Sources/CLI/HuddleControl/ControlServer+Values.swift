@@ -35,6 +35,25 @@ extension ControlServer {
         return WrittenValue(key: key, revision: revision.description)
     }
 
+    func importValues(
+        _ batch: ImportBatch,
+        in session: String?,
+        isReplacing: Bool
+    ) async throws -> ImportedValues {
+        let values: Values = try await writeValues(session)
+        var others: [String] = []
+        if isReplacing {
+            try await node.catchUp()
+            others = await values.all.map(\.key).filter { !batch.contains($0) }
+        }
+        let revision: Revision = try await values.apply(others.map { ($0, nil) } + batch.edits)
+        return ImportedValues(
+            imported: batch.edits.count,
+            deleted: others.count,
+            revision: revision.description
+        )
+    }
+
     func deleteValue(
         _ key: String,
         in session: String?,
@@ -87,5 +106,10 @@ extension ValueInfo {
             encoding: hex == nil ? nil : "hex",
             revision: value?.revision.description
         )
+    }
+
+    /// Encodes a value in hexadecimal, whatever it contains.
+    package init(key: String, bytes: [UInt8]) {
+        self.init(key: key, value: hexadecimal(bytes), encoding: "hex")
     }
 }

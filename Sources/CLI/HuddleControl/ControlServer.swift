@@ -93,6 +93,14 @@ package actor ControlServer {
         }
     }
 
+    /// Adds a part to a connection's import, and returns the whole after the last one.
+    func collect(_ values: [ValueInfo], on id: Int, isLast: Bool) throws -> ImportBatch? {
+        guard let connection = connections[id] else { throw CancellationError() }
+        defer { if isLast { connection.importBatch = ImportBatch() } }
+        try connection.importBatch.add(values, decode: bytes)
+        return isLast ? connection.importBatch : nil
+    }
+
     /// Restores a deleted control socket and the room's files, and logs what is wrong with those.
     private func repair() async {
         var logged: [String] = []

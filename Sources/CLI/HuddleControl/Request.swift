@@ -37,6 +37,12 @@ package enum Request: Codable, Sendable {
     case listFiles
     case getValue(key: String, session: String? = nil, local: Bool? = nil)
     case listValues(session: String?, local: Bool?)
+    case importValues(
+        values: [ValueInfo],
+        session: String? = nil,
+        replace: Bool? = nil,
+        more: Bool? = nil
+    )
     case setValue(
         key: String,
         value: String,
@@ -98,6 +104,7 @@ package enum Request: Codable, Sendable {
         case listFiles = "files.list"
         case getValue = "values.get"
         case listValues = "values.list"
+        case importValues = "values.import"
         case setValue = "values.set"
         case deleteValue = "values.delete"
         case listConflicts = "values.conflicts"

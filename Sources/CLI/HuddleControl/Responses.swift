@@ -93,6 +93,13 @@ package struct ValueInfo: Codable, Sendable {
     package var revision: String?
 }
 
+/// The response to the last request of a `values.import`.
+package struct ImportedValues: Codable, Sendable {
+    package let imported: Int
+    package let deleted: Int
+    package let revision: String
+}
+
 /// The response to `values.set` and `values.delete`.
 package struct WrittenValue: Codable, Sendable {
     package let key: String

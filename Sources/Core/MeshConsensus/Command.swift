@@ -63,7 +63,7 @@ package struct Command: Hashable, Sendable {
     package var acknowledgedUpTo: UInt64
     /// The session it concerns; zero stands for the room.
     package var session: SessionID
-    /// What the state machine reads; at most ``Limits/commandBytes``.
+    /// What the state machine reads; at most ``Limits/editBytes``.
     package var payload: [UInt8]
     /// The Ed25519 signature, 64 bytes.
     package var signature: [UInt8]
@@ -133,7 +133,7 @@ package struct Command: Hashable, Sendable {
         acknowledgedUpTo = try reader.read()
         session = try reader.read()
         let length: UInt32 = try reader.read()
-        guard length <= UInt32(Limits.commandBytes) else {
+        guard length <= UInt32(Limits.editBytes) else {
             throw .overLimit(UInt64(length), at: reader.offset)
         }
         payload = try reader.readBytes(Int(length))

@@ -69,7 +69,7 @@ package enum SubmitError: Error, Hashable, Sendable {
     case suspended(have: Int, need: Int)
     /// Too much is waiting: at most 256 commands a process.
     case busy
-    /// The payload has more than ``Limits/commandBytes``.
+    /// The payload has more than ``Limits/editBytes``.
     case tooLarge(limit: Int)
     /// This process's disk fails, or `.durable` was asked for and no member has a disk.
     case noStore

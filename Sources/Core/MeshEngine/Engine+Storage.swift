@@ -53,7 +53,7 @@ extension Engine {
             return false
         }
         switch command {
-        case .put, .compareAndSet, .delete, .add, .insert, .withdraw:
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit:
             return session.lifetime == .stored
                 || session.participants.contains(where: \.process.isDurable)
         default: return false

@@ -19,6 +19,7 @@
 //   0x22 delete         text key · expectation
 //   0x23 add            text key · amount i64
 //   0x24 insert, 0x25 withdraw   text key · blob element
+//   0x26 edit           list of (text key · present u8 (· blob value))
 //   0x28 append         draft: number u64 · answers u8 (· move) · blob payload
 //   0x2A refuseMove     move: participant · number u64 · text note
 //   0x30 addAttachment  entry (see JournalEntry), at most 2 KiB
@@ -46,7 +47,7 @@ extension RoomCommand {
     package init(type number: UInt16, payload: [UInt8]) throws(RoomCommandError) {
         guard let type = CommandType(rawValue: number) else { throw .unknownType(number) }
         do throws(WireError) {
-            guard payload.count <= Limits.commandBytes else {
+            guard payload.count <= (type == .edit ? Limits.editBytes : Limits.commandBytes) else {
                 throw .overLimit(UInt64(payload.count), at: 0)
             }
             self = try Self.read(type, payload)
@@ -102,6 +103,9 @@ extension RoomCommand {
         case .acknowledgeConflict(let subject, let key):
             writer.write(subject.rawValue)
             writer.writeString(key)
+        case .edit(let edits):
+            writer.writeCount(edits.count)
+            for edit in edits { edit.encode(into: &writer) }
         case .append(let draft):
             writer.write(draft)
         case .refuseMove(let move, let note):
@@ -190,6 +194,12 @@ extension RoomCommand {
                 key: try reader.readString(limit: most),
                 element: try reader.readBlob(limit: most)
             )
+        case .edit:
+            var edits: [ValueEdit] = []
+            for _ in 0..<(try reader.readCount(limit: ValueEdit.countLimit)) {
+                edits.append(try ValueEdit(reading: &reader))
+            }
+            command = .edit(edits)
         case .append:
             command = .append(try reader.readDraft(limit: most))
         case .refuseMove:

@@ -49,6 +49,8 @@ package enum RoomCommand: Hashable, Sendable {
     case insert(key: String, element: [UInt8])
     /// 0x25: takes an element out of a set.
     case withdraw(key: String, element: [UInt8])
+    /// 0x26: writes and deletes several values, all or none.
+    case edit([ValueEdit])
     /// 0x28: puts an entry at the end of the session's sequence.
     case append(LogDraft)
     /// 0x2A: the arbiter answers a move with a no; the sequence stays as it is.
@@ -92,6 +94,7 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case add = 0x23
     case insert = 0x24
     case withdraw = 0x25
+    case edit = 0x26
     case append = 0x28
     case refuseMove = 0x2a
     case addAttachment = 0x30
@@ -273,6 +276,7 @@ extension RoomCommand {
         case .add: .add
         case .insert: .insert
         case .withdraw: .withdraw
+        case .edit: .edit
         case .append: .append
         case .refuseMove: .refuseMove
         case .addAttachment: .addAttachment
@@ -313,6 +317,15 @@ extension RoomCommand {
         case .insert(let key, let element), .withdraw(let key, let element):
             try Self.validate(key: key)
             try Self.require(element.count, atMost: SessionLimits.elementBytes)
+        case .edit(let edits):
+            guard edits.count <= ValueEdit.countLimit else {
+                throw .full(.keys, limit: Limits.valueKeys)
+            }
+            for edit in edits { try Self.validate(key: edit.key, bytes: edit.value ?? []) }
+            guard
+                edits.reduce(0, { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) + 8 })
+                    < Limits.editBytes
+            else { throw .full(.values, limit: Limits.sessionValueBytes) }
         case .append(let draft):
             try Self.require(draft.payload.count, atMost: Limits.valueBytes)
         case .refuseMove(_, let note):

@@ -106,7 +106,7 @@ extension RoomState {
             let request = StateRequest(sessions[index], by: caller.id, at: position)
             events.append(.stateRequested(record.session, request))
             return .done
-        case .put, .compareAndSet, .delete, .add, .insert, .withdraw:
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit:
             try requireControl(caller, sessionAt: index)
             return try write(command, by: caller.id, sessionAt: index, at: position)
         }

@@ -37,9 +37,41 @@ extension RoomState {
             return try change(key, by: author, sessionAt: index, at: position) { elements in
                 elements.removeAll { $0 == element }
             }
+        case .edit(let edits):
+            try apply(edits, by: author, sessionAt: index, at: position)
+            return .stored(version: position)
         default:
             preconditionFailure("not a command of the values: \(command.type)")
         }
+    }
+
+    /// Checks the limits on the result, so that the order of the edits does not matter.
+    private mutating func apply(
+        _ edits: [ValueEdit],
+        by author: ParticipantID,
+        sessionAt index: Int,
+        at position: Position
+    ) throws(CommandRefusal) {
+        var (table, changes): (ValueTable, [RoomEvent]) = (sessions[index].values, [])
+        for edit in edits where edit.value != nil || table[edit.key] != nil {
+            let value: StoredValue? = edit.value.map {
+                StoredValue(content: .bytes($0), version: position, author: author)
+            }
+            if let value { table.set(edit.key, to: value) } else { table.remove(edit.key) }
+            changes.append(
+                .valueChanged(sessions[index].id, key: edit.key, value: value, by: author)
+            )
+        }
+        guard table.entries.count <= Limits.valueKeys else {
+            throw .full(.keys, limit: Limits.valueKeys)
+        }
+        let growth: Int = table.byteCount - sessions[index].values.byteCount
+        guard growth <= 0 || table.byteCount <= Limits.sessionValueBytes else {
+            throw .full(.values, limit: Limits.sessionValueBytes)
+        }
+        try requireRoom(forBytes: growth)
+        sessions[index].values = table
+        for change in changes { events.append(change) }
     }
 
     private func require(

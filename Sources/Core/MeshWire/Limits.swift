@@ -36,6 +36,8 @@ public enum Limits {
     public static let activityBytes = 64 << 10
     /// Bytes of a command's payload.
     public static let commandBytes = 68 << 10
+    /// Bytes of the one command that may be larger, which replaces all values of a session.
+    package static let editBytes: Int = 1536 << 10
     /// The grace in which an absent participant is away and its channels resume.
     public static let grace: Duration = .seconds(30)
 }

@@ -380,7 +380,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "values",
-        operands: "get|set|list|delete|watch|conflicts [KEY [VALUE]]",
+        operands: "ACTION [KEY|FILE [VALUE]]",
         summary: "read and write the room's shared values",
         discussion: [
             "The forms are 'get KEY', 'set KEY VALUE', 'list', 'delete KEY' and 'watch "
@@ -389,6 +389,8 @@ let commandTable: [CommandSpecification] = [
                 + "status is 1.",
             "To a pipe or file, 'get' writes the exact bytes and a newline. On a terminal, "
                 + "it escapes control characters and shows binary values in hexadecimal.",
+            "'export [FILE]' writes all values as JSON, by default to standard output. 'import FILE' "
+                + "writes those of such a file in one step: all or none. '-' is standard input.",
             "'conflicts' lists values that both sides of a partition changed: the version "
                 + "that was kept, the one that was discarded, and their authors. 'conflicts ack "
                 + "[KEY]' dismisses a conflict for all members without changing the value.",
@@ -396,10 +398,11 @@ let commandTable: [CommandSpecification] = [
         examples: [
             "huddle values set colour red",
             "huddle values set colour blue --expect red",
+            "huddle values export backup.json",
             "huddle values conflicts ack colour",
         ],
         operandCount: 1...3,
-        verbs: ["get", "set", "list", "delete", "watch", "conflicts"],
+        verbs: ["get", "set", "list", "delete", "watch", "export", "import", "conflicts"],
         options: [
             .value("--if-revision", "REVISION", "write only if the key has this revision"),
             .value("--expect", "VALUE", "write only if the key has this value"),
@@ -414,6 +417,7 @@ let commandTable: [CommandSpecification] = [
                 "--local",
                 "read this node's copy without contacting the leader"
             ),
+            .flag("--replace", "import: also delete the values that the file lacks"),
             .flag("--no-newline", "get: do not add a newline after the value"),
             .value("--session", "NAME", "use another session's values (default: room)"),
             jsonOption,

@@ -14,7 +14,9 @@ extension ValuesCommand {
                 command: "values"
             )
         }
-        let options = ["--if-revision", "--expect", "--if-absent"].filter(invocation.has)
+        let options = ["--if-revision", "--expect", "--if-absent", "--replace"].filter(
+            invocation.has
+        )
         if let name = options.first {
             throw .usage("\(name) cannot be used with 'values conflicts'", command: "values")
         }

@@ -13,13 +13,24 @@ enum ValuesCommand {
         guard !invocation.has("--about") else {
             throw .usage("--about cannot be used with 'values \(verb)'", command: "values")
         }
-        let needs = ["get": 2...2, "set": 3...3, "list": 1...1, "delete": 2...2, "watch": 1...2]
+        guard verb == "import" || !invocation.has("--replace") else {
+            throw .usage("--replace cannot be used with 'values \(verb)'", command: "values")
+        }
+        let needs = [
+            "get": 2...2, "set": 3...3, "list": 1...1, "delete": 2...2, "watch": 1...2,
+            "export": 1...2, "import": 2...2,
+        ]
         guard let count = needs[verb], count.contains(words.count) else {
             let forms = [
                 "get": "get KEY", "set": "set KEY VALUE", "list": "list", "delete": "delete KEY",
-                "watch": "watch [KEY]",
+                "watch": "watch [KEY]", "export": "export [FILE]", "import": "import FILE",
             ]
             throw .usage("expected 'huddle values \(forms[verb] ?? verb)'", command: "values")
+        }
+        try checkExpectation(invocation, verb: verb)
+        if verb == "import" { return try BackupCommands.import(from: words[1], invocation) }
+        if verb == "export" {
+            return try BackupCommands.export(to: words.dropFirst().first ?? "-", invocation)
         }
         if words.count > 1, !(1...Limits.keyBytes).contains(words[1].utf8.count) {
             throw .usage("a key must be 1 to \(Limits.keyBytes) bytes long", command: "values")
@@ -30,7 +41,6 @@ enum ValuesCommand {
         else {
             throw .usage("the key and the value must be valid UTF-8", command: "values")
         }
-        try checkExpectation(invocation, verb: verb)
         let (session, local) = (invocation.value("--session"), invocation.has("--local"))
         let (old, revision) = (invocation.value("--expect"), invocation.value("--if-revision"))
         switch verb {

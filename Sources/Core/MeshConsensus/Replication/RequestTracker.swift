@@ -50,8 +50,8 @@ struct RequestTracker: Sendable {
         guard context.role == .member || context.role == .leader, !context.isLeaving else {
             throw .notJoined
         }
-        guard command.payload.count <= Limits.commandBytes else {
-            throw .tooLarge(limit: Limits.commandBytes)
+        guard command.payload.count <= Limits.editBytes else {
+            throw .tooLarge(limit: Limits.editBytes)
         }
         guard command.origin == Origin(context.me) else { throw .badSignature }
         guard command.sequence > lastSequence else { throw .sequenceReused }

@@ -111,7 +111,10 @@ struct Sequencer: Sendable {
                 && (process != nil || isSubmitted($0))
         }
         guard !hasGap else {
-            if process != nil, held.count < ConsensusLimits.uncommitted { held[key] = command }
+            let fits: Bool = command.payload.count <= Limits.commandBytes
+            if process != nil, fits, held.count < ConsensusLimits.uncommitted {
+                held[key] = command
+            }
             return .pending
         }
         return append(command, of: process, &context)

@@ -42,6 +42,10 @@ struct RoomMerge {
         for command in branch.commands.map(\.command) {
             switch try? RoomCommand(type: command.type, payload: command.payload) {
             case .delete(let key, _): deleted.insert(Slot(command.session, key))
+            case .edit(let edits):
+                for edit in edits where edit.value == nil {
+                    deleted.insert(Slot(command.session, edit.key))
+                }
             case .add(let key, _): incremented.insert(Slot(command.session, key))
             default: break
             }
@@ -541,6 +545,15 @@ struct RoomMerge {
             if isLost { return .conflict }
             return ours.session(session)?.activity == theirs.session(session)?.activity
                 ? .applied : .superseded
+        case .edit(let edits):
+            // Each key is merged by itself, and those that lose are listed.
+            if edits.contains(where: { fates[Slot(session, $0.key)] == .conflict }) {
+                return .conflict
+            }
+            let isKept: Bool =
+                ours.session(session) != nil || folded.contains(session)
+                || patch.started.contains { $0.id == session }
+            return isKept ? .applied : .superseded
         case .expire, .setOptions, .giveLead, .takeLead, .setLeadMode: return .superseded
         case .put, .compareAndSet, .delete, .add, .insert, .withdraw: return .superseded
         }

@@ -1,0 +1,94 @@
+import Glibc
+import Huddle
+import HuddleConsole
+import HuddleControl
+import MeshStore
+
+/// `huddle values export` and `huddle values import`.
+enum BackupCommands {
+    /// The bytes of encoded values in one request, which leaves room below the limit of a line.
+    private static let requestBytes: Int = 64 << 10
+
+    static func export(to path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
+        let request: Request = .listValues(
+            session: invocation.value("--session"),
+            local: invocation.has("--local")
+        )
+        let backup: ValueBackup = ValueBackup(
+            values: try invocation.ask(request).decode(ValueList.self).values
+        )
+        guard path != "-" else {
+            Terminal.show(backup.text)
+            return ExitCode.success
+        }
+        do {
+            try PrivateFile.replace(path, with: Array(backup.text.utf8))
+        } catch {
+            throw Failure("file", "cannot write \(path.printable): \(systemMessage(error.code))")
+        }
+        let count: Int = backup.values.count
+        let summary: JSON = ["exported": .count(count)]
+        Terminal.print(
+            invocation.wantsJSON
+                ? summary.description : "exported \(counted(count)) to \(path.printable)"
+        )
+        return ExitCode.success
+    }
+
+    static func `import`(from path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
+        let name: String = path == "-" ? "standard input" : path.printable
+        let (contents, backup): ([UInt8], ValueBackup)
+        contents = try read(path, name: name)
+        do {
+            backup = try ValueBackup(parsing: contents)
+        } catch {
+            throw unusable("cannot import \(name): \(error.reason.printable)")
+        }
+        let client: ControlClient = try invocation.connect()
+        var (part, size): ([ValueInfo], Int) = ([], 0)
+        for value in backup.values {
+            let bytes: Int = JSON(encoding: value).description.utf8.count + value.key.utf8.count
+            if size + bytes > requestBytes {
+                try client.ask(.importValues(values: part, more: true))
+                (part, size) = ([], 0)
+            }
+            (part, size) = (part + [value], size + bytes)
+        }
+        let last: Request = .importValues(
+            values: part,
+            session: invocation.value("--session"),
+            replace: invocation.has("--replace")
+        )
+        try invocation.show(client.ask(last, within: .seconds(30))) { (result: ImportedValues) in
+            "imported \(counted(result.imported))"
+                + (result.deleted > 0 ? ", and deleted \(result.deleted)" : "")
+        }
+        return ExitCode.success
+    }
+
+    private static func read(_ path: String, name: String) throws(Failure) -> [UInt8] {
+        guard let descriptor = path == "-" ? dup(STDIN_FILENO) : openForReading(path) else {
+            throw unusable("cannot read \(name): \(systemMessage(errno))")
+        }
+        defer { close(descriptor) }
+        var contents: [UInt8] = []
+        while contents.count <= ValueBackup.byteLimit {
+            try Signals.check()
+            guard waitReadable([descriptor], within: .milliseconds(100))[0] else { continue }
+            guard let part = readSome(descriptor, limit: 1 << 16) else {
+                throw unusable("cannot read \(name): \(systemMessage(errno))")
+            }
+            if part.isEmpty { return contents }
+            contents += part
+        }
+        throw unusable("cannot import \(name): it has more than \(ValueBackup.byteLimit >> 20) MiB")
+    }
+
+    private static func unusable(_ message: String) -> Failure {
+        Failure("file", message, hint: "no value was changed", exit: ExitCode.usage)
+    }
+
+    private static func counted(_ count: Int) -> String {
+        count == 1 ? "1 value" : "\(count) values"
+    }
+}

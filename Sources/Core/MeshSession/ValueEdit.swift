@@ -1,0 +1,23 @@
+import MeshWire
+
+/// One part of ``RoomCommand/edit(_:)``: a key's new value, or `nil` to delete it.
+package struct ValueEdit: Hashable, Sendable {
+    /// The most edits of a command: enough to delete all keys of a session, and write as many others.
+    package static let countLimit: Int = 2 * Limits.valueKeys
+
+    package let key: String
+    package let value: [UInt8]?
+
+    package init(key: String, value: [UInt8]?) { (self.key, self.value) = (key, value) }
+
+    init(reading reader: inout ByteReader) throws(WireError) {
+        key = try reader.readString(limit: Limits.commandBytes)
+        value = try reader.readFlag() ? reader.readBlob(limit: Limits.commandBytes) : nil
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.writeString(key)
+        writer.write(flag: value != nil)
+        if let value { writer.writeBlob(value) }
+    }
+}

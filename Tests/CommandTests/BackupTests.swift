@@ -1,0 +1,90 @@
+import Testing
+
+@Suite("Exporting and importing values", .serialized)
+struct BackupTests {
+    private static let dump = "huddle values export"
+
+    @Test("text and binary values arrive in another room as they were")
+    func roundTrip() throws {
+        let (old, new) = (try Household(["ada"]), try Household(["bob"]))
+        let seed = #"{"values":[{"key":"icon","value":"00FF0a","encoding":"hex"}]}"#
+        try old[0].shell(
+            """
+            huddle values import - <<<'\(seed)'
+            huddle values set 'café "1"' $'two\\nlines'; huddle values set empty ''
+            huddle values export backup.json
+            """
+        )
+        #expect(try old[0].shell("stat -c %a backup.json") == "600\n")
+        let text = try old[0].shell("base64 -w0 backup.json")
+        #expect(
+            try new[0].shell("base64 -d <<<\(text) | huddle values import -")
+                == "imported 3 values\n"
+        )
+        #expect(try new[0].shell(Self.dump) == old[0].shell("cat backup.json"))
+        #expect(
+            try new[0].shell("huddle values get icon --no-newline | od -An -tx1") == " 00 ff 0a\n"
+        )
+        let wide = "huddle values list --json | iconv -t UTF-16 | huddle values import -"
+        #expect(try new[0].shell(wide) == "imported 3 values\n")
+    }
+
+    @Test("a full session is replaced in one write, which reaches the others and survives a crash")
+    func full() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell(
+            """
+            for name in one two; do
+                python3 -c 'import json, os, sys; print(json.dumps({"values": [
+                    {"key": f"{sys.argv[1]}{n}", "value": os.urandom(960).hex(), "encoding": "hex"}
+                    for n in range(1024)]}))' $name >$name.json
+            done
+            huddle values import one.json
+            """
+        )
+        let before = try room[0].shell(Self.dump)
+        #expect(try room[0].run("values", "import", "two.json").code == 1)
+        #expect(try room[1].shell(Self.dump) == before)
+        try room[1].shell("huddle values set one0 other")
+        let result = try room[0].shell("huddle values import two.json --replace")
+        #expect(result == "imported 1024 values, and deleted 1024\n")
+        let revisions = #"huddle values list --json | grep -o '"revision":"[^"]*"' | uniq -c"#
+        #expect(try room[1].shell("\(revisions) | awk '{ print $1 }'") == "1024\n")
+        try room[1].shell("huddle values export copy.json; huddle values import copy.json")
+        let after = try room[1].shell(Self.dump)
+        try room.kill()
+        try room.start()
+        try room[0].eventually(Self.dump)
+        #expect(try room[0].shell(Self.dump) == after)
+    }
+
+    @Test("a faulty file changes nothing, and the error names the fault")
+    func faulty() throws {
+        let room = try Household(["ada"])
+        let good = #"{"key":"a","value":"1"}"#
+        for (text, reason) in [
+            (#"{"values":[\#(good)"#, "not complete"), ("", "not complete"), ("[]", "no list"),
+            (#"{"version":2,"values":[\#(good)]}"#, "version 2"),
+            (#"{"values":[\#(good),\#(good)]}"#, "'a' occurs twice"),
+            (#"{"values":[\#(good),{"key":"","value":""}]}"#, "entry 2"),
+            (#"{"values":[\#(good),{"key":"b","value":7}]}"#, "in quotes"),
+            (#"{"values":[\#(good),{"key":"b","value":"f","encoding":"hex"}]}"#, "two hexadecimal"),
+            (#"{"values":[\#(good),{"key":"b","value":"ff","encodng":"hex"}]}"#, "'encodng'"),
+        ] {
+            try room[0].shell("printf %s '\(text)' >bad.json")
+            let refused = try room[0].run("values", "import", "bad.json")
+            #expect(refused.code == 2 && refused.errors.contains(reason), "\(refused.errors)")
+        }
+        #expect(try room[0].run("values", "import", "/dev/zero").errors.contains("16 MiB"))
+        #expect(try room[0].run("values", "get", "a").code == 1)
+    }
+
+    @Test("a failed export keeps the last backup, and a pipe is not replaced")
+    func failedExport() throws {
+        let room = try Household(["ada"])
+        try room[0].shell("mkfifo pipe; ! huddle values export pipe; test -p pipe")
+        try room[0].shell("echo old >backup.json; huddle down")
+        #expect(try room[0].run("values", "export", "backup.json").code != 0)
+        #expect(try room[0].shell("cat backup.json") == "old\n")
+    }
+}
