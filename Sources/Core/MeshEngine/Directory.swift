@@ -22,13 +22,16 @@ struct Directory {
         now: Instant
     ) throws(WireError) {
         var reader: ByteReader = ByteReader(query)
-        var known: Set<UInt64> = [peer.words.0]
+        var known: [UInt64] = []
         for _ in 0..<(try reader.readCount(limit: Limits.members)) {
-            known.insert(try reader.read())
+            known.append(try reader.read())
         }
+        known.sort()
         let isLocal: Bool = endpoint.address(of: peer)?.kind == .loopback
         var entries: [DirectoryMessage.Entry] = []
-        for other in endpoint.directPeers(now: now) where !known.contains(other.words.0) {
+        for other in endpoint.directPeers(now: now) where other.words.0 != peer.words.0 {
+            let place: Int = known.partitionPoint { $0 >= other.words.0 }
+            guard place == known.count || known[place] != other.words.0 else { continue }
             let addresses: [SocketAddress] = endpoint.addresses(of: other).filter {
                 isLocal || !$0.isLoopback
             }
