@@ -98,6 +98,38 @@ struct EndpointSimultaneousTests {
         return outcome
     }
 
+    @Test("both ends keep the same keys if the losing handshake is confirmed seconds late")
+    func lateConfirmation() {
+        let network = Network(seed: 1)
+        let nodes = [1, 2].map { network.addNode($0, room: Network.room()) }
+            .sorted { $0.nodeID < $1.nodeID }
+        let (smaller, larger) = (nodes[0], nodes[1])
+        var heldIndex: UInt32?
+        network.tap = { packet in
+            guard packet.from == larger.address,
+                let index = DataHeader(packet.bytes.raw)?.receiverIndex
+            else { return [packet] }
+            heldIndex = heldIndex ?? index
+            var late = packet
+            if index == heldIndex { late.delay += .seconds(2) }
+            return [late]
+        }
+        larger.endpoint.dial(
+            .member(address: smaller.address, expected: smaller.nodeID),
+            now: network.now
+        )
+        network.run(for: .milliseconds(100))
+        smaller.endpoint.dial(
+            .member(address: larger.address, expected: larger.nodeID),
+            now: network.now
+        )
+        network.run(for: .milliseconds(2500))
+        #expect(smaller.endpoint.table.peer(larger.nodeID)?.previous?.role == .responder)
+        #expect(larger.endpoint.table.peer(smaller.nodeID)?.current?.role == .responder)
+        network.run(for: .seconds(10))
+        #expect(nodes.map(\.endpoint.statistics.handshakes) == [2, 2])
+    }
+
     @Test("the AUTH of the pair that yields may be acknowledged", arguments: [0, 0.1, 0.3])
     func yieldingPairIsAcknowledged(loss: Double) throws {
         var yielded = 0

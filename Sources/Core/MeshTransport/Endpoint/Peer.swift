@@ -131,8 +131,8 @@ final class Peer {
 
     /// Makes confirmed keys current, unless they lose a simultaneous open and become the previous ones.
     func adopt(_ keys: PairKeys, now: Instant) {
-        keys.established = now
         let loses: Bool = isConnected && current.map { prevails($0, over: keys, now: now) } == true
+        keys.established = now
         if let retiring = loses ? keys : current {
             forget(previous, now: now)
             retiring.retires = now + context.configuration.previousKeyLife
@@ -165,9 +165,14 @@ final class Peer {
         (current, previous, unconfirmed) = (nil, nil, [])
     }
 
-    /// Of two handshakes within a second, both ends use that of the smaller initiator.
+    /// Of two handshakes that cross or end within a second, both ends use that of the smaller initiator.
+    ///
+    /// `new` still has the time of its last handshake message; its confirmation may have come much later.
     private func prevails(_ old: PairKeys, over new: PairKeys, now: Instant) -> Bool {
-        now - old.established < context.configuration.simultaneousWindow && old.role != new.role
+        let isSimultaneous: Bool =
+            new.established <= old.established
+            || now - old.established < context.configuration.simultaneousWindow
+        return isSimultaneous && old.role != new.role
             && !old.box.traffic.sealing.isSpent(now: now)
             && (old.role == .initiator) == (context.nodeID < nodeID)
     }
