@@ -15,22 +15,22 @@ struct DetectionTimes {
     private let peers: PeerTable
     private let now: Instant
 
-    init(_ context: Context) {
+    init(_ context: borrowing Context) {
         let shortest: Duration = context.configuration.heartbeat
         let detection: Duration = context.configuration.detection
         let count: Int = context.view?.members.count ?? 1
         heartbeat = count <= 16 ? shortest : shortest * (count <= 32 ? 2 : 4)
-        let isSuccessor: Bool =
-            count > 16 && context.view?.isFastSuccessor(context.me.tag) == true
+        let isSuccessor: Bool = context.view?.isFastSuccessor(context.me.tag) == true
         expected = isSuccessor ? shortest : heartbeat
         isPair = count <= 2
         let pair: Duration = context.configuration.detectionPair
         base = isPair ? pair : max(detection, expected * 3 / 2 + Timeout.probing)
+        (maximum, peers, now) = (context.configuration.detectionMaximum, context.peers, context.now)
+        let isHealthy: Bool = peers.health == 0
         // A follower that seldom hears the leader believes the successors, which have probed it.
         slowLease =
-            expected > shortest && context.peers.health == 0
+            expected > shortest && isHealthy
             ? max(detection - Timeout.leaseMargin, expected) + Timeout.slowHeartbeatMargin : nil
-        (maximum, peers, now) = (context.configuration.detectionMaximum, context.peers, context.now)
     }
 
     /// The silence after which the most distant peer is suspected.
