@@ -130,6 +130,30 @@ struct EndpointSimultaneousTests {
         #expect(nodes.map(\.endpoint.statistics.handshakes) == [2, 2])
     }
 
+    @Test("the larger identity does not dial while it waits for the other's confirmation")
+    func noDialBeforeConfirmation() {
+        let network = Network(seed: 1)
+        let nodes = [1, 2].map { network.addNode($0, room: Network.room()) }
+            .sorted { $0.nodeID < $1.nodeID }
+        let (smaller, larger) = (nodes[0], nodes[1])
+        network.tap = {
+            $0.from == smaller.address && $0.type == MessageType.data.rawValue ? [] : [$0]
+        }
+        smaller.endpoint.dial(
+            .member(address: larger.address, expected: larger.nodeID),
+            now: network.now
+        )
+        network.run(for: .milliseconds(1500))
+        network.tap = { [$0] }
+        larger.endpoint.dial(
+            .member(address: smaller.address, expected: smaller.nodeID),
+            now: network.now
+        )
+        network.run(for: .seconds(15))
+        #expect(nodes.map(\.connected.count) == [1, 1])
+        #expect(nodes.map(\.endpoint.statistics.handshakes) == [1, 1])
+    }
+
     @Test("the AUTH of the pair that yields may be acknowledged", arguments: [0, 0.1, 0.3])
     func yieldingPairIsAcknowledged(loss: Double) throws {
         var yielded = 0

@@ -10,6 +10,9 @@ import MeshWire
 ///
 /// Each message is repeated unchanged until it is answered. A reply that does not verify changes nothing.
 final class Dialer {
+    /// How long an answered handshake keeps the larger identity from dialing.
+    private static let confirmationWait: Duration = .seconds(3)
+
     private let context: EndpointContext
     private let peers: PeerTable
     private var dials: [Dial] = []
@@ -46,6 +49,13 @@ final class Dialer {
                 let isQuiet: Bool =
                     now - peer.lastHeard > context.configuration.transport.keepAlive * 1.5
                 guard isQuiet, address != peer.address || peer.renewal == nil else { return id }
+            }
+            // The smaller identity's handshake is nearly done, and a second one would only cross it.
+            if let peer = name.flatMap(peers.peer), !peer.isConnected, peer.nodeID < context.nodeID,
+                let accepted = peer.unconfirmed.last?.established,
+                now - accepted < Self.confirmationWait
+            {
+                return id
             }
             for same in dials
             where same.mode == .member && same.address == address && same.expected == name
