@@ -467,7 +467,7 @@ let packetPath: Set<String> = [
     "MeshWire", "MeshCrypto", "MeshTransport", "MeshMessaging", "MeshEngine", "MeshNet", "Huddle",
 ]
 let inlining: [String] = [
-    "-Xfrontend", "-enable-single-module-llvm-emission", "-Xllvm", "-inline-threshold=600",
+    "-Xfrontend", "-enable-single-module-llvm-emission", "-Xllvm", "-inline-threshold=1200",
     "-Xfrontend", "-disable-aggressive-reg2mem",
 ]
 if Context.environment["HUDDLE_OPTIMIZE"] != "core" {

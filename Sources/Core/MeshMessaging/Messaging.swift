@@ -175,9 +175,13 @@ package final class Messaging {
         endpoint: inout Endpoint
     ) {
         let sent = outbox.send(message, for: owner) { endpoint.datagramBytes(to: $0) }
-        if let sent, case .all = message.recipients, let own = participation(message.session) {
-            own.transfer.noteSent(sent.sequences, on: sent.route)
-            if message.channel.lane == .reliable { own.reunion.noteBroadcast() }
+        guard let sent, case .all = message.recipients else { return }
+        let (list, session): ([Participation], SessionID) = (participations, message.session)
+        // A span does not retain the participations that it skips.
+        let own: Span<Participation> = list.span
+        for index in own.indices where own[index].port.session == session {
+            own[index].transfer.noteSent(sent.sequences, on: sent.route)
+            if message.channel.lane == .reliable { own[index].reunion.noteBroadcast() }
         }
     }
 

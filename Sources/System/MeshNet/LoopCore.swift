@@ -118,7 +118,7 @@ final class LoopCore: LoopBackend {
             let now = SystemClock.now()
             turnClock.store(now.nanoseconds, ordering: .relaxed)
             // 3. Descriptors, timers, jobs.
-            for event in events[..<count] { handle(event) }
+            for index in 0..<count { handle(events[index]) }
             if nextTimer <= now { fireTimers(now) }
             runJobs(&jobs)
             // 4. The turn's end.

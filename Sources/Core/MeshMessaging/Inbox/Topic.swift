@@ -71,16 +71,15 @@ final class Topic {
         let position: Int = reader.position
         let index: Int = entries.partition { entries[$0].end > position }
         guard index < entries.count else { return nil }
-        let entry: Entry = entries[index]
-        let first: Int = max(0, position - entry.start)
-        let count: Int = min(limit, entry.end - entry.start - first)
-        reader.position = entry.start + first + count
-        reader.batch = entry.start..<entry.end
+        let range: Range<Int> = entries[index].start..<entries[index].end
+        let first: Int = max(0, position - range.lowerBound)
+        let count: Int = min(limit, range.count - first)
+        (reader.position, reader.batch) = (range.lowerBound + first + count, range)
         untaken = max(untaken, reader.position)
         assert(reader.consumed <= reader.position && reader.position <= end)
         return ReadQueue.Slice(
-            batch: entry.batch,
-            annotation: entry.annotation,
+            batch: entries[index].batch,
+            annotation: entries[index].annotation,
             indices: first..<first + count
         )
     }
