@@ -104,7 +104,7 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 9.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 10.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {

@@ -326,6 +326,10 @@ class ScenarioRun<Process: ScenarioProcess> {
     func take(_ step: Step) throws(ScenarioFailure) {
         guard let index = step.node, let process = world.nodes[index].process else { return }
         let life = life(index)
+        // A process gets a new tag when it resumes a room from its disk.
+        if names[process.process.tag] == nil {
+            (names[process.process.tag], processes[name(life)]) = (name(life), process.process)
+        }
         for event in step.events { try handle(event, of: life) }
         try look(at: process, of: life)
         try checkBans(after: index)
@@ -378,12 +382,7 @@ class ScenarioRun<Process: ScenarioProcess> {
 
     func start(_ index: Int) throws(ScenarioFailure) {
         presence[index] = .outside
-        let step: Step = cluster.start(index) { life, now in
-            let process: Process = makeProcess(life, now: now)
-            (names[process.process.tag], processes[name(life)]) = (name(life), process.process)
-            return process
-        }
-        try take(step)
+        try take(cluster.start(index, makeProcess))
     }
 
     func crash(_ index: Int) {
