@@ -380,7 +380,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "values",
-        operands: "ACTION [KEY|FILE [VALUE]]",
+        operands: "get|set|list|delete|watch|export|import|conflicts [WORD...]",
         summary: "read and write the room's shared values",
         discussion: [
             "The forms are 'get KEY', 'set KEY VALUE', 'list', 'delete KEY' and 'watch "
