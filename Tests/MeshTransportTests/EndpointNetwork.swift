@@ -1,6 +1,6 @@
 import MeshCrypto
 import MeshFaults
-import MeshTransport
+@testable import MeshTransport
 import MeshWire
 
 /// Endpoints joined by a link that loses, doubles and delays, on virtual time.
@@ -252,4 +252,9 @@ extension EndpointNetwork {
         )
         return (network, sorted[0], sorted[1])
     }
+}
+
+extension Endpoint {
+    /// The connected peers, sorted.
+    var peers: [NodeID] { table.all.filter(\.isConnected).map(\.nodeID) }
 }

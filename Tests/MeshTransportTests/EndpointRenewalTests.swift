@@ -238,7 +238,7 @@ struct EndpointRenewalTests {
         #expect(a.disconnected == [.restarted])
         #expect(a.connected.map(\.incarnation) == [1, 2])
         #expect(a.connected.last?.resumed == false)
-        #expect(a.endpoint.incarnation(of: b.nodeID) == 2)
+        #expect(a.endpoint.table.connected(b.nodeID)?.incarnation == 2)
         let order = a.events.compactMap { event -> String? in
             switch event {
             case .connected: "connected"

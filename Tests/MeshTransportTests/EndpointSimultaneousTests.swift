@@ -127,7 +127,7 @@ struct EndpointSimultaneousTests {
         #expect(smaller.endpoint.table.peer(larger.nodeID)?.previous?.role == .responder)
         #expect(larger.endpoint.table.peer(smaller.nodeID)?.current?.role == .responder)
         network.run(for: .seconds(10))
-        #expect(nodes.map(\.endpoint.statistics.handshakes) == [2, 2])
+        #expect(nodes.map { $0.endpoint.statistics.handshakes } == [2, 2])
     }
 
     @Test("the larger identity does not dial while it waits for the other's confirmation")
@@ -151,7 +151,7 @@ struct EndpointSimultaneousTests {
         )
         network.run(for: .seconds(15))
         #expect(nodes.map(\.connected.count) == [1, 1])
-        #expect(nodes.map(\.endpoint.statistics.handshakes) == [1, 1])
+        #expect(nodes.map { $0.endpoint.statistics.handshakes } == [1, 1])
     }
 
     @Test("the AUTH of the pair that yields may be acknowledged", arguments: [0, 0.1, 0.3])

@@ -207,19 +207,16 @@ package struct Engine: ~Copyable {
     ///
     /// It must know before its timers run, and before it takes a message that asks whom it hears.
     mutating func tellHeard() {
-        endpoint.forEachPeer(heardSince: newestHeard) { peer in
-            let index: Int = links.partitionPoint { !($0.process.nodeID < peer.nodeID) }
-            guard index < links.count, links[index].process.nodeID == peer.nodeID,
-                peer.lastHeard > links[index].heard
+        endpoint.forEachPeer(heardSince: newestHeard) { node, heard in
+            let index: Int = links.partitionPoint { !($0.process.nodeID < node) }
+            guard index < links.count, links[index].process.nodeID == node,
+                heard > links[index].heard
             else { return }
-            (links[index].heard, newestHeard) = (peer.lastHeard, max(newestHeard, peer.lastHeard))
-            let bytes: UInt64 = peer.bytes &- exchange(&links[index].heardBytes, with: peer.bytes)
-            consensus?.heard(
-                links[index].process,
-                timeout: peer.timeout,
-                isBulk: bytes >= 1000,
-                now: peer.lastHeard
-            )
+            (links[index].heard, newestHeard) = (heard, max(newestHeard, heard))
+            let bytes: UInt64 = endpoint.bytesReceived(from: node)
+            let isBulk: Bool = bytes &- exchange(&links[index].heardBytes, with: bytes) >= 1000
+            let timeout: Duration? = endpoint.roundTripTimeout(to: node)
+            consensus?.heard(links[index].process, timeout: timeout, isBulk: isBulk, now: heard)
         }
     }
 

@@ -343,10 +343,6 @@ package struct Endpoint: ~Copyable {
 
     // MARK: Connected peers
 
-    /// The connected peers, sorted.
-    package var peers: [NodeID] { table.all.filter(\.isConnected).map(\.nodeID) }
-
-    package func incarnation(of peer: NodeID) -> UInt64? { table.connected(peer)?.incarnation }
     package func address(of peer: NodeID) -> SocketAddress? { table.connected(peer)?.address }
     package func lastHeard(of peer: NodeID) -> Instant? { table.connected(peer)?.lastHeard }
     package func suite(of peer: NodeID) -> Suite? {
@@ -358,14 +354,16 @@ package struct Endpoint: ~Copyable {
     package func datagramBytes(to peer: NodeID) -> Int? {
         table.connected(peer)?.connection.datagramBytes
     }
+    package func bytesReceived(from peer: NodeID) -> UInt64 {
+        table.connected(peer)?.connection.received.bytes ?? 0
+    }
 
     /// Visits the connected peers whose last packet arrived at or after `start`, in order of identity.
-    package func forEachPeer(heardSince start: Instant, _ body: (PeerTraffic) -> Void) {
+    package func forEachPeer(heardSince start: Instant, _ body: (NodeID, Instant) -> Void) {
         let list: [Peer] = table.all
         let peers: Span<Peer> = list.span
-        for index in peers.indices
-        where peers[index].lastHeard >= start && peers[index].isConnected {
-            body(PeerTraffic(peers[index]))
+        for index in peers.indices where peers[index].lastHeard >= start {
+            if peers[index].isConnected { body(peers[index].nodeID, peers[index].lastHeard) }
         }
     }
 
@@ -378,7 +376,9 @@ package struct Endpoint: ~Copyable {
     ///
     /// It is capped by the latest sample, so that it falls as soon as a delay ends.
     package func roundTripTimeout(to peer: NodeID) -> Duration? {
-        table.connected(peer).flatMap { PeerTraffic($0).timeout }
+        guard let time = table.connected(peer)?.connection.recovery.roundTrip, time.hasSample
+        else { return nil }
+        return min(time.smoothed + time.variation * 4, time.latest * 4).duration
     }
 
     // MARK: Lanes

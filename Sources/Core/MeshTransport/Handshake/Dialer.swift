@@ -10,9 +10,6 @@ import MeshWire
 ///
 /// Each message is repeated unchanged until it is answered. A reply that does not verify changes nothing.
 final class Dialer {
-    /// How long an answered handshake keeps the larger identity from dialing.
-    private static let confirmationWait: Duration = .seconds(3)
-
     private let context: EndpointContext
     private let peers: PeerTable
     private var dials: [Dial] = []
@@ -53,7 +50,7 @@ final class Dialer {
             // The smaller identity's handshake is nearly done, and a second one would only cross it.
             if let peer = name.flatMap(peers.peer), !peer.isConnected, peer.nodeID < context.nodeID,
                 let accepted = peer.unconfirmed.last?.established,
-                now - accepted < Self.confirmationWait
+                now - accepted < context.configuration.transport.keepAlive
             {
                 return id
             }
