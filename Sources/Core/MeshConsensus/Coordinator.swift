@@ -368,7 +368,7 @@ struct Coordinator: Sendable {
             return context.statistics.malformed += 1
         }
         let inbound: Inbound = Inbound(message: message, header: header, sender: process)
-        guard admit(inbound) else { return Beacons.dismiss(process, header: header, &context) }
+        guard admit(inbound) else { return Beacons.dismiss(inbound, &context) }
         context.statistics.received += 1
         context.peers.add(process, view: context.view, now: context.now)
         if process.isDurable {
@@ -412,7 +412,7 @@ struct Coordinator: Sendable {
             server.receiveFetch(after: .init(index: first - 1, hash: hash), from: process, &context)
         case .leave: membership.receiveLeave(of: process, context)
         case .leaveAnswer: if let reason = departure?.reason { end(with: .left(reason)) }
-        case .kicked: receiveKicked(in: epoch, from: process)
+        case .kicked: receiveKicked(inbound)
         case .beacon(let beacon): receive(beacon, from: process)
         case .branch(let branch) where branch.nonce == 0 && context.view?.contains(process) == true:
             merge(pending: branch)
@@ -506,10 +506,16 @@ struct Coordinator: Sendable {
         follow(install, of: leader)
     }
 
-    private mutating func receiveKicked(in epoch: Epoch, from process: ProcessID) {
-        if context.view?.contains(process) == true {
-            if process.tag == context.log.epoch.proposer { end(with: .left(.kicked)) }
-        } else if context.isLeading, epoch.proposer == process.tag {
+    private mutating func receiveKicked(_ inbound: Inbound) {
+        let isListed: Bool = context.view?.contains(inbound.sender) == true
+        let isLeader: Bool = inbound.epoch.proposer == inbound.sender.tag
+        // A suspended process has no leader, and a later view of its history has removed it.
+        let isSuccessor: Bool =
+            isLeader && context.role == .suspended && inbound.epoch > context.log.epoch
+            && !inbound.has(MessageHeader.forced)
+        if isSuccessor || isListed && inbound.sender.tag == context.log.epoch.proposer {
+            end(with: .left(.kicked))
+        } else if isLeader, !isListed, context.isLeading {
             // Another branch has removed this process, and will not merge with one that it leads.
             leave(.kicked)
         }

@@ -65,13 +65,15 @@ enum Beacons {
         send(to: process, &context)
     }
 
-    /// Tells a removed process that leads a branch of its own that it is out.
+    /// Tells a removed process that leads, campaigns or asks to join that it is out.
     ///
     /// It was cut off when it was removed, and nobody else will talk to it again.
-    static func dismiss(_ process: ProcessID, header: MessageHeader, _ context: inout Context) {
+    static func dismiss(_ inbound: Inbound, _ context: inout Context) {
+        let (process, header): (ProcessID, MessageHeader) = (inbound.sender, inbound.header)
+        let isJoin: Bool = if case .join = inbound.message { true } else { false }
         guard context.isLeading, context.isUsable, context.log.replica.isBuried(process.tag),
             header.sender == process.tag, header.receiver == context.me.tag,
-            header.roomTag == context.log.roomTag, header.epoch.proposer == process.tag,
+            header.roomTag == context.log.roomTag, isJoin || header.epoch.proposer == process.tag,
             takeAnswer(to: process, &context)
         else { return }
         context.send(.kicked, to: process)
