@@ -65,10 +65,3 @@ struct HalvedExtreme: Sendable {
         if isBefore(sample, current) { current = sample }
     }
 }
-
-extension Instant {
-    /// The seconds from `earlier` to this instant.
-    func seconds(since earlier: Instant) -> Double {
-        since(earlier).inSeconds
-    }
-}

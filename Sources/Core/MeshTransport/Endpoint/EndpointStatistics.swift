@@ -50,8 +50,6 @@ package struct EndpointStatistics: Hashable, Sendable {
     package var handshakes: UInt64 = 0
     /// Handshakes finished that replaced a key of a live pair.
     package var rekeys: UInt64 = 0
-    /// Half-open handshakes that made room for newer ones.
-    package var displaced: UInt64 = 0
     /// Wrong guesses counted against own invites.
     package var guesses: UInt64 = 0
 

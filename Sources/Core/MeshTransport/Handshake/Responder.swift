@@ -287,9 +287,7 @@ final class Responder {
         let oldest: HalfOpen? = (isSourceFull ? same : halfOpen).min {
             $0.hasCookie == $1.hasCookie ? $0.touched < $1.touched : $1.hasCookie
         }
-        guard let oldest else { return }
-        context.statistics.displaced += 1
-        drop(oldest, now: now)
+        if let oldest { drop(oldest, now: now) }
     }
 
     private func drop(_ entry: HalfOpen, now: Instant) {

@@ -17,6 +17,7 @@ extension Instant {
 
     func adding(_ time: Nanoseconds) -> Instant { Instant(nanoseconds: nanoseconds + time) }
     func since(_ earlier: Instant) -> Nanoseconds { nanoseconds - earlier.nanoseconds }
+    func seconds(since earlier: Instant) -> Double { since(earlier).inSeconds }
 }
 
 /// Estimates the round-trip time and its variation (RFC 9002, section 5).
