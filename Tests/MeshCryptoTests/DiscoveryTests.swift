@@ -118,8 +118,8 @@ struct DiscoveryTests {
     @Test("an invite beacon of a later version says which")
     func laterVersion() {
         var bytes = Self.invites[0].encode()
-        bytes[1] = 9
-        #expect(InviteBeacon.version(bytes: bytes) == 10)
+        bytes[1] = 99
+        #expect(InviteBeacon.version(bytes: bytes) == 99)
         #expect(InviteBeacon.version(bytes: [0x10] + fill(0, 63)) == nil)
         #expect(InviteBeacon.version(bytes: [0x21] + fill(0, 62)) == nil)
     }

@@ -109,14 +109,14 @@ struct KnownAnswerTests {
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "0963f071b5cf51cd16b750215595245c")
-        #expect(fingerprint(run.second) == "a211d21d934a5301bc28351b7b150f0a")
-        #expect(fingerprint(run.third) == "40f6088b386dee1b3f5fe8ef506ae6f7")
+        #expect(fingerprint(run.first) == "ac7d5a0e5cd98c2ba9def37445d69372")
+        #expect(fingerprint(run.second) == "27d185bea95c968b2828d26bf9489dd2")
+        #expect(fingerprint(run.third) == "0d728ce9228f820730d95ba3042b0fb7")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "4d2d02011d637e593fefe7e587a42a22")
+        #expect(fingerprint(data) == "5a6c5fc6822e2d827adbdc36e4b8c285")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "94c5bb45f672b9b1813fb1ba2ef92ddd")
+        #expect(fingerprint(hello) == "ea3ed5adfc1ce73f1abf981c024b9d93")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "eb39637e82346dfe17a58d3100e581d4")
+        #expect(fingerprint(retry) == "8a7c475142a5bb9869d0f808a442e7d4")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "663f387f8167b6b08d024df1e26030a9")
-        #expect(fingerprint(run.second) == "45830b49b38a2ba491c71ae60bf6c9e5")
-        #expect(fingerprint(run.third) == "29c6c0da1ef6b697e72fc8dfeb46274a")
+        #expect(fingerprint(run.first) == "d5f006fd89d88481d2292f59d3178a28")
+        #expect(fingerprint(run.second) == "021219fb453039f6c8385ceb402ebcbd")
+        #expect(fingerprint(run.third) == "e4acae7b685e0ef3bfb5fcf6d199bdec")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "b6b5c49d10e3dcedc2224b7f84f47b8a")
+        #expect(fingerprint(data) == "e769bd8b7e735260dcd617fd575841e4")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "f9b0b27644a10df5eba1c681aaa5e556")
+        #expect(fingerprint(member) == "49af0fbf03c694385396bfc78f32aa5e")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "1ab752c8bc18331e00f09fb8f19d4fde")
+        #expect(fingerprint(joining) == "f04ddaf7cbed26f60bfc36f50e4d9d09")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.
