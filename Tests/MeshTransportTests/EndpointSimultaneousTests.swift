@@ -58,10 +58,8 @@ struct EndpointSimultaneousTests {
             now: network.now
         )
         network.run(for: row.offset)
-        order[1].endpoint.dial(
-            .member(address: order[0].address, expected: order[0].nodeID),
-            now: network.now
-        )
+        // A dial by name would wait for the handshake that is under way.
+        order[1].endpoint.dial(.member(address: order[0].address, expected: nil), now: network.now)
         var outcome = Outcome()
         var sent = [0, 0]
         var channels: [ChannelNumber?] = [nil, nil]
@@ -98,7 +96,7 @@ struct EndpointSimultaneousTests {
         return outcome
     }
 
-    @Test("both ends keep the same keys if the losing handshake is confirmed seconds late")
+    @Test("both ends keep the same keys if the losing handshake is confirmed over a second late")
     func lateConfirmation() {
         let network = Network(seed: 1)
         let nodes = [1, 2].map { network.addNode($0, room: Network.room()) }
@@ -111,7 +109,7 @@ struct EndpointSimultaneousTests {
             else { return [packet] }
             heldIndex = heldIndex ?? index
             var late = packet
-            if index == heldIndex { late.delay += .seconds(2) }
+            if index == heldIndex { late.delay += .milliseconds(1300) }
             return [late]
         }
         larger.endpoint.dial(

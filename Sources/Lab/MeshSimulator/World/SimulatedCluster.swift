@@ -31,6 +31,7 @@ package final class SimulatedCluster<Process: MeshProcess> {
     /// Prepares one machine for each clock; `clones` maps a machine to the node whose identity it has.
     package init(seed: UInt64, clocks: [VirtualClock], disks: [Int], clones: [Int: Int] = [:]) {
         (world, firstClocks) = (World(seed: seed), clocks)
+        // order: the list is an array
         self.disks = Dictionary(disks.map { ($0, SimulatedDisk()) }) { $1 }
         self.clones = clones.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
