@@ -25,7 +25,7 @@ struct BackupTests {
         #expect(
             try new[0].shell("huddle values get icon --no-newline | od -An -tx1") == " 00 ff 0a\n"
         )
-        let wide = "huddle values list --json | iconv -t UTF-16 | huddle values import -"
+        let wide = "huddle values list --json | iconv -f UTF-8 -t UTF-16 | huddle values import -"
         #expect(try new[0].shell(wide) == "imported 3 values\n")
     }
 
@@ -43,7 +43,7 @@ struct BackupTests {
             """
         )
         let before = try room[0].shell(Self.dump)
-        #expect(try room[0].run("values", "import", "two.json").code == 1)
+        #expect(try room[0].run("values", "import", "\(room[0].folder)/two.json").code == 1)
         #expect(try room[1].shell(Self.dump) == before)
         try room[1].shell("huddle values set one0 other")
         let result = try room[0].shell("huddle values import two.json --replace")
@@ -72,7 +72,7 @@ struct BackupTests {
             (#"{"values":[\#(good),{"key":"b","value":"ff","encodng":"hex"}]}"#, "'encodng'"),
         ] {
             try room[0].shell("printf %s '\(text)' >bad.json")
-            let refused = try room[0].run("values", "import", "bad.json")
+            let refused = try room[0].run("values", "import", "\(room[0].folder)/bad.json")
             #expect(refused.code == 2 && refused.errors.contains(reason), "\(refused.errors)")
         }
         #expect(try room[0].run("values", "import", "/dev/zero").errors.contains("16 MiB"))
@@ -84,7 +84,7 @@ struct BackupTests {
         let room = try Household(["ada"])
         try room[0].shell("mkfifo pipe; ! huddle values export pipe; test -p pipe")
         try room[0].shell("echo old >backup.json; huddle down")
-        #expect(try room[0].run("values", "export", "backup.json").code != 0)
+        #expect(try room[0].run("values", "export", "\(room[0].folder)/backup.json").code != 0)
         #expect(try room[0].shell("cat backup.json") == "old\n")
     }
 }

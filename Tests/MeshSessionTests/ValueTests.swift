@@ -24,6 +24,7 @@ import Testing
     func edit() {
         var bench = Bench.joined()
         bench.apply(.put(key: "old", value: [1]))
+        _ = bench.events()
         let before = bench.room.snapshot()
         let edits = (0..<Limits.valueKeys).map { ValueEdit(key: "k\($0)", value: [2]) }
         #expect(bench.apply(.edit(edits)) == .refused(.full(.keys, limit: Limits.valueKeys)))

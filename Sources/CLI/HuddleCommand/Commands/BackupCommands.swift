@@ -1,3 +1,4 @@
+import Foundation
 import Glibc
 import Huddle
 import HuddleConsole
@@ -21,11 +22,7 @@ enum BackupCommands {
             Terminal.show(backup.text)
             return ExitCode.success
         }
-        do {
-            try PrivateFile.replace(path, with: Array(backup.text.utf8))
-        } catch {
-            throw Failure("file", "cannot write \(path.printable): \(systemMessage(error.code))")
-        }
+        try write(backup, to: path)
         let count: Int = backup.values.count
         let summary: JSON = ["exported": .count(count)]
         Terminal.print(
@@ -37,8 +34,8 @@ enum BackupCommands {
 
     static func `import`(from path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
         let name: String = path == "-" ? "standard input" : path.printable
-        let (contents, backup): ([UInt8], ValueBackup)
-        contents = try read(path, name: name)
+        let contents: [UInt8] = try read(path, name: name)
+        let backup: ValueBackup
         do {
             backup = try ValueBackup(parsing: contents)
         } catch {
@@ -64,6 +61,27 @@ enum BackupCommands {
                 + (result.deleted > 0 ? ", and deleted \(result.deleted)" : "")
         }
         return ExitCode.success
+    }
+
+    private static func write(_ backup: ValueBackup, to path: String) throws(Failure) {
+        let url: URL = URL(fileURLWithPath: path).resolvingSymlinksInPath()
+        let attributes: [FileAttributeKey: Any]? = try? FileManager.default.attributesOfItem(
+            atPath: url.path
+        )
+        // Renaming over a device or a pipe would destroy it.
+        guard attributes?[.type] as? FileAttributeType ?? .typeRegular == .typeRegular else {
+            throw Failure("file", "cannot write \(path.printable): it is not a regular file")
+        }
+        do {
+            let folder: String = url.deletingLastPathComponent().path
+            try PrivateFile.replace(
+                url.lastPathComponent,
+                in: folder,
+                with: Array(backup.text.utf8)
+            )
+        } catch {
+            throw Failure("file", "cannot write \(path.printable): \(systemMessage(error.code))")
+        }
     }
 
     private static func read(_ path: String, name: String) throws(Failure) -> [UInt8] {
