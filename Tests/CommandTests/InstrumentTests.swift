@@ -85,7 +85,9 @@ struct InstrumentTests {
     func cut() throws {
         try withRoom { ada, ben in
             try ada.shell("huddle fault set --cut ben")
-            try ben.shell("huddle down; huddle up --loopback --detach; huddle values set k v")
+            try ben.shell("huddle down; huddle up --loopback --detach")
+            // With a slow disk, the node looks for the others for longer than `up` waits.
+            try ben.eventually("huddle values set k v")
             #expect(try ada.run("values", "get", "k", "--local").code != 0)
             #expect(try ada.shell("huddle top --count 1").contains("to and from ben: cut off"))
             #expect(try ada.run("fault", "remove", "2").code == 2)

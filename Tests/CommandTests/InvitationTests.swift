@@ -73,6 +73,7 @@ struct InvitationTests {
     func log() throws {
         try withHomes { host, guest in
             let path = "\(host.folder)/state/huddle/node.log"
+            try host.eventually("grep 'ada is up' \(path)")
             try host.shell("truncate -s 1M \(path)")
             _ = try guest.up("--no-room", "--name", "bob")
             #expect(try guest.run("join", host.run("invite", "--code").output).code == 0)
