@@ -156,7 +156,7 @@ struct DurabilityTests {
         try room[0].eventually("huddle values get topic | grep -x tea")
     }
 
-    @Test("a library node with SQLite resumes its values")
+    @Test("a library node with SQLite resumes its values, and says when they are gone")
     func library() async throws {
         let home = try Home()
         defer { home.remove() }
@@ -172,7 +172,14 @@ struct DurabilityTests {
         let second = try await Node.start(configuration)
         let resumed = try await second.resumeRoom()?.standingSession("notes")
         #expect(try await resumed?.values.current("topic")?.bytes == [7])
+        #expect(await second.storageWarnings.isEmpty)
         await second.stop()
+
+        try home.shell("find . '(' -name '*.db*' -o -name '*.mark' ')' -delete")
+        let third = try await Node.start(configuration)
+        _ = try await third.resumeRoom()
+        #expect(await third.storageWarnings.contains { $0.contains("was missing") })
+        await third.stop()
     }
 }
 
