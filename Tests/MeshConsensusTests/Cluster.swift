@@ -456,7 +456,7 @@ struct Cluster {
             let tags = node.consensus.view?.tags.compactMap { self.index(tag: $0) } ?? []
             return
                 "[\(index) \(node.consensus.role) view \(node.consensus.view?.epoch.counter ?? 0)@"
-                + "\(node.consensus.leader.flatMap { self.index(tag: $0.tag) } ?? -1) \(tags) promised "
+                + "\((node.consensus.view?.leader).flatMap { self.index(tag: $0.tag) } ?? -1) \(tags) promised "
                 + "\(node.consensus.promised.counter) usable \(node.consensus.isUsable) head "
                 + "\(node.consensus.head.index) commit \(node.consensus.commit.index) open "
                 + "\(nodes[index].open.count)]"

@@ -24,7 +24,7 @@ func percentile(_ values: [Double], _ p: Double) -> Double {
         let cluster = try formed(seed: 1, 4)
         #expect(cluster.nodes[0].consensus.statistics.views == 2)
         #expect(cluster.nodes[0].isPrimary)
-        #expect(cluster.nodes[3].consensus.leader == cluster.nodes[0].process)
+        #expect(cluster.nodes[3].consensus.view?.leader == cluster.nodes[0].process)
     }
 
     @Test(

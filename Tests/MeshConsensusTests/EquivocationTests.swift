@@ -61,7 +61,7 @@ import Testing
         cluster.run(for: .seconds(1))
         for index in 0..<3 {
             #expect(cluster.nodes[index].consensus.statistics.equivocations == 0)
-            #expect(cluster.nodes[index].consensus.leader == cluster.nodes[0].process)
+            #expect(cluster.nodes[index].consensus.view?.leader == cluster.nodes[0].process)
         }
         #expect(cluster.nodes[1].consensus.statistics.badSignatures == 1)
     }
@@ -71,7 +71,7 @@ import Testing
         var cluster = Self.cluster(seed: 2)
         cluster.keepsEvents = true
         let liar = cluster.nodes[0].process
-        #expect(cluster.nodes[1].consensus.leader == liar)
+        #expect(cluster.nodes[1].consensus.view?.leader == liar)
         Self.inject(Self.lie(cluster, of: 0), &cluster, from: 2, to: 1)
         cluster.run(for: .seconds(3))
         for index in [1, 2] {

@@ -1,6 +1,7 @@
-import MeshConsensus
 import MeshWire
 import Testing
+
+@testable import MeshConsensus
 
 @Suite("Log, commit, reads — 30-consensus §8") struct LogTests {
     @Test("a command has one effect however often it is sent", arguments: rounds(2, 20))
@@ -199,7 +200,7 @@ import Testing
                 default: bytes[place] ^= 1 << UInt8.random(in: 0...7, using: &random)
                 }
             }
-            if Consensus<Ledger>.fault(in: bytes.raw) != nil { refused += 1 }
+            if (try? Message.decode(bytes.raw)) == nil { refused += 1 }
             cluster.inject(bytes, from: sample.from, to: sample.to)
         }
         #expect(refused > 1000)

@@ -1,7 +1,8 @@
-import MeshConsensus
 import MeshSession
 import MeshWire
 import Testing
+
+@testable import MeshConsensus
 
 @Suite("Merge of two branches, datum by datum — 30-consensus §9") struct MergeTests {
     /// Two branches of a room: A and B win, C loses.

@@ -1,7 +1,8 @@
-import MeshConsensus
 import MeshSimulator
 import MeshWire
 import Testing
+
+@testable import MeshConsensus
 
 /// Each checker accepts what is right and finds a planted bug.
 @Suite("The checkers") struct CheckerTests {

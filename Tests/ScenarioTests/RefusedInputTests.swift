@@ -1,8 +1,9 @@
-import MeshConsensus
 import MeshScenarios
 import MeshSimulator
 import MeshWire
 import Testing
+
+@testable import MeshConsensus
 
 @Suite("Typos and excessive numbers in scenarios and scripts") struct RefusedInputTests {
     static let typos: [ScenarioCase] = [
@@ -94,8 +95,12 @@ import Testing
         let names = list.split(separator: " ").filter { $0 != "FORKPOINTS" && $0 != "ENDED" }
         let decoded = (0...UInt8.max).count { code in
             let message: [UInt8] = [code, 1] + Array(repeating: 0, count: 40)
-            let fault = Consensus<RegisterMachine>.fault(in: message.span.bytes)
-            return fault != .unknownType(code, at: 0)
+            do throws(WireError) {
+                _ = try Message.decode(message.span.bytes)
+                return true
+            } catch {
+                return error != .unknownType(code, at: 0)
+            }
         }
         #expect(names.count == decoded)
     }

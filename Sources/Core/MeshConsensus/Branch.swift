@@ -64,7 +64,7 @@ struct BranchMerger {
         let isReached = log.base == .zero || theirs.covers(log.base)
         let state = replica.machine.snapshot()
         var base: Message.Branch.State?
-        if case .at(let position, _) = fork,
+        if case .at(let position) = fork,
             let checkpoint = source.checkpoints.first(where: { $0.applied == position })
         {
             let bytes = checkpoint.machine.snapshot()
@@ -199,7 +199,7 @@ struct BranchMerger {
             switch fork {
             case .genesis: source.pristine
             case .unknown: nil
-            case .at(let position, _):
+            case .at(let position):
                 source.checkpoints.first { $0.applied == position }?.machine
                     ?? (branch.base?.position == position ? handed.base : nil)
             }

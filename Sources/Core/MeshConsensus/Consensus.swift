@@ -126,14 +126,6 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         at(now) { $0.receive(bytes, from: process) }
     }
 
-    /// Why the bytes are no message, or `nil` if they are one.
-    package static func fault(in bytes: RawSpan) -> WireError? {
-        do {
-            _ = try Message.decode(bytes)
-            return nil
-        } catch { return error }
-    }
-
     /// Takes a signed command of this process and retries until it is answered, exactly once.
     ///
     /// Sequences ascend. The answer is the event `.completed` with the ticket.
@@ -185,8 +177,6 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var required: [PrimaryConfiguration] { core.context.log.required }
     /// The newest view this process installed.
     package var view: View? { core.context.view }
-    /// The leader of ``view``.
-    package var leader: ProcessID? { core.context.view?.leader }
     /// When a joiner last made progress: it received part of a snapshot, or installed a view.
     package var lastJoinProgress: Instant { max(core.joiner.lastChunk, core.context.log.viewSince) }
     /// What this process is.

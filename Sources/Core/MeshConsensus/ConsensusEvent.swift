@@ -5,9 +5,6 @@ package struct Ticket: Hashable, Comparable, Sendable {
     /// Unique in one process.
     package var value: UInt64
 
-    /// The ticket `value`.
-    package init(value: UInt64) { self.value = value }
-
     /// Orders by issue.
     package static func < (left: Ticket, right: Ticket) -> Bool { left.value < right.value }
 }
@@ -107,8 +104,6 @@ package enum ConsensusEvent: Sendable {
     case viewInstalled(View)
     /// The view was installed by its commit quorum, as far as this process knows; writes go on.
     case viewUsable(View)
-    /// The leader of the installed view.
-    case leaderChanged(ProcessID?)
     /// A command was applied; events come in log order.
     case applied(position: Position, command: Command, result: [UInt8])
     /// The state was replaced by a snapshot or an earlier checkpoint at this position.

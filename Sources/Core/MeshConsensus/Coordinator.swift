@@ -627,7 +627,7 @@ struct Coordinator: Sendable {
                 context.log.restore(replica, isLearner: false)
                 context.emit(.stateReplaced(replica.applied))
                 if let merge = install.merge, let record = install.mergeRecord {
-                    context.emit(.merged(record.report(at: merge.position)))
+                    context.emit(.merged(MergeReport(record: record, position: merge.position)))
                 }
                 adopt(view)
                 context.emit(.viewUsable(view))
@@ -685,7 +685,6 @@ struct Coordinator: Sendable {
         auditor.didInstallView(now: context.now)
         monitor.didInstall(view, after: old, &context)
         context.emit(.viewInstalled(view))
-        if old == nil || old?.leader != view.leader { context.emit(.leaderChanged(view.leader)) }
         if !isMember, context.log.policy.isMajority, departure == nil,
             !view.departed.contains(context.me)
         {

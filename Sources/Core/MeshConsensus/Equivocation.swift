@@ -47,6 +47,4 @@ package struct Signing: Sendable {
         self.sign = sign
         self.verify = verify
     }
-
-    static let signatureBytes = 64
 }

@@ -36,8 +36,8 @@ extension LineageView: WireValue {
 
 /// Where two histories part.
 enum Fork: Hashable, Sendable {
-    /// Behind this entry; `view` is the newest that both went through.
-    case at(Position, view: LineageView)
+    /// Behind this entry.
+    case at(Position)
     /// Before their first entries: they share the genesis alone.
     case genesis
     /// Where no single state is known that both contain once: too long ago, or after two branches were
@@ -45,11 +45,7 @@ enum Fork: Hashable, Sendable {
     case unknown
 
     var position: Position {
-        if case .at(let position, _) = self { position } else { .zero }
-    }
-
-    var view: LineageView? {
-        if case .at(_, let view) = self { view } else { nil }
+        if case .at(let position) = self { position } else { .zero }
     }
 
     /// The fork of two histories.
@@ -67,7 +63,7 @@ enum Fork: Hashable, Sendable {
             return
         }
         let index = min(left.until(newest.epoch) ?? 0, right.until(newest.epoch) ?? 0)
-        self = .at(Position(epoch: newest.epoch, index: index), view: newest)
+        self = .at(Position(epoch: newest.epoch, index: index))
     }
 }
 

@@ -26,27 +26,24 @@ package struct MergedCommand: Hashable, Sendable {
 
 /// What every process learns of a merge when its entry is applied.
 package struct MergeReport: Hashable, Sendable {
-    /// The view of the branch that went on.
-    package var winner: Epoch
-    /// The last view of the branch that was taken in.
-    package var loser: Epoch
-    /// The last entry that both share; zero if they were founded apart or share none that is known.
-    package var fork: Position
-    /// The last entry of the branch that was taken in.
-    package var head: Position
+    let record: MergeRecord
     /// Where the merge entry stands.
-    package var position: Position
+    package let position: Position
+
+    /// The view of the branch that went on.
+    package var winner: Epoch { record.winner }
+    /// The last view of the branch that was taken in.
+    package var loser: Epoch { record.loser }
+    /// The last entry that both share; zero if they were founded apart or share none that is known.
+    package var fork: Position { record.fork }
     /// The commands of the losing branch, in its order; each of them once.
-    package var commands: [MergedCommand]
+    package var commands: [MergedCommand] { record.commands }
     /// Whether ``commands`` are all there were: a log that was compacted does not reach back to the
     /// fork, and then the states alone were merged.
-    package var isComplete: Bool
-    var views: [LineageView]
+    package var isComplete: Bool { record.isComplete }
 
     /// Whether an entry stands in the branch that was taken in.
-    package func covers(_ position: Position) -> Bool {
-        views.contains { $0.epoch == position.epoch && position.index <= $0.until }
-    }
+    package func covers(_ position: Position) -> Bool { record.covers(position) }
 }
 
 /// The merge entry: what the winning leader made of a losing branch (`30-consensus.md` §9, M8).
@@ -74,19 +71,6 @@ struct MergeRecord: Hashable, Sendable {
     /// Whether the branch's history up to ``head`` contains an entry.
     func covers(_ position: Position) -> Bool {
         views.contains { $0.epoch == position.epoch && position.index <= $0.until }
-    }
-
-    func report(at position: Position) -> MergeReport {
-        MergeReport(
-            winner: winner,
-            loser: loser,
-            fork: fork,
-            head: head,
-            position: position,
-            commands: commands,
-            isComplete: isComplete,
-            views: views
-        )
     }
 }
 

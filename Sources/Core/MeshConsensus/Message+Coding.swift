@@ -204,7 +204,7 @@ extension SignedHead: WireValue {
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (epoch, index, hash) = try (reader.take(), reader.take(), reader.take())
-        signature = try reader.readBytes(Signing.signatureBytes)
+        signature = try reader.readBytes(Command.signatureBytes)
     }
 }
 
@@ -218,7 +218,7 @@ extension Message.Relay: WireValue {
         (origin, target, counter) = try (reader.take(), reader.take(), reader.take())
         isDeaf = try reader.take()
         inner = try reader.readBlob(limit: ConsensusLimits.relayedBytes)
-        signature = try reader.readBytes(Signing.signatureBytes)
+        signature = try reader.readBytes(Command.signatureBytes)
     }
 }
 

@@ -16,7 +16,6 @@ struct MessageHeader: Hashable, Sendable {
     /// 48 bits; zero before the room is known.
     var roomTag: UInt64
 
-    static let byteCount = 42
     /// The message was passed on once already.
     static let forwarded: UInt16 = 1
     /// An APPEND omits the payloads of the receiver's own commands.

@@ -69,11 +69,6 @@ package enum PartitionPolicy: Hashable, Sendable {
 }
 
 extension [PrimaryConfiguration] {
-    /// Whether a view of these promisers is primary: they outweigh every required configuration.
-    func areOutweighed(by promisers: [UInt64]) -> Bool {
-        allSatisfy { $0.isOutweighed(by: promisers) }
-    }
-
     /// The union of several processes' required configurations, less what cannot commit any more.
     ///
     /// That is what is older than the newest known to have committed, and each attempt above which its

@@ -108,8 +108,7 @@ struct Replica: Sendable {
         if let old, let place = lineage.lastIndex(where: { $0.epoch == old.epoch }) {
             lineage[place].until = entry.position.index - 1
         }
-        lineage.append(LineageView(next, entry: entry))
-        trimLineage()
+        lineage = lineage.suffix(ConsensusLimits.lineage - 1) + [LineageView(next, entry: entry)]
         origins.trimAbsent(next)
         machine.install(next, departed: next.departed, at: entry.position)
     }
@@ -118,26 +117,14 @@ struct Replica: Sendable {
     private mutating func settleEstranged() {
         estranged = estranged.filter { process in
             !(view?.contains(process) ?? false) && !isBuried(process.tag)
-        }.sorted()
-        if estranged.count > ConsensusLimits.estranged {
-            estranged.removeFirst(estranged.count - ConsensusLimits.estranged)
-        }
-    }
-
-    private mutating func trimLineage() {
-        if lineage.count > ConsensusLimits.lineage {
-            lineage.removeFirst(lineage.count - ConsensusLimits.lineage)
-        }
+        }.sorted().suffix(ConsensusLimits.estranged)
     }
 
     private mutating func bury(_ tags: [UInt64]) {
         let new = tags.filter { !isBuried($0) }
         guard !new.isEmpty else { return }
-        tombstones = (tombstones + new).sorted()
         // The cap drops the lowest tags: arbitrary, but the same everywhere.
-        if tombstones.count > ConsensusLimits.tombstones {
-            tombstones.removeFirst(tombstones.count - ConsensusLimits.tombstones)
-        }
+        tombstones = (tombstones + new).sorted().suffix(ConsensusLimits.tombstones)
     }
 
     /// Takes a losing branch in: its views, its dead, what its commands did.
@@ -150,7 +137,7 @@ struct Replica: Sendable {
                 lineage.insert(view, at: max(lineage.count - 1, 0))
             }
         }
-        trimLineage()
+        lineage = lineage.suffix(ConsensusLimits.lineage)
         bury(record.buried.filter { tag in view?.member(tag: tag) == nil })
         let lost = record.estranged.filter { !estranged.contains($0) }
         estranged += lost

@@ -59,26 +59,6 @@ package struct LosingBranch: Sendable {
         package var command: Command
         /// Its result there; `nil` if its origin had the answer, so that it was trimmed.
         package var result: [UInt8]?
-
-        package init(position: Position, command: Command, result: [UInt8]?) {
-            self.position = position
-            self.command = command
-            self.result = result
-        }
-    }
-
-    package init(
-        base: (any StateMachine)?,
-        state: any StateMachine,
-        members: [ProcessID],
-        buried: [UInt64],
-        commands: [BranchCommand]
-    ) {
-        self.base = base
-        self.state = state
-        self.members = members
-        self.buried = buried
-        self.commands = commands
     }
 }
 

@@ -34,17 +34,9 @@ package struct PrimaryConfiguration: Hashable, Sendable {
     /// Whether the view is known to have committed.
     package var isCommitted: Bool
     /// Whether the view was primary by a person's word; what outweighs it rests on that word too.
-    package var isForced: Bool
+    package var isForced: Bool = false
     /// Whether the voters have disks; a view without any cannot succeed it as the primary.
     package var isDurable: Bool = false
-
-    /// The membership `tags`, in rank order, of the view `epoch`.
-    package init(epoch: Epoch, tags: [UInt64], isCommitted: Bool, isForced: Bool = false) {
-        self.epoch = epoch
-        self.tags = tags
-        self.isCommitted = isCommitted
-        self.isForced = isForced
-    }
 
     /// What a resumed room knows of its past, that there was one; nobody outweighs it.
     static let unknown = Self(epoch: .zero, tags: [0], isCommitted: true)

@@ -169,7 +169,7 @@ extension Engine {
     /// Takes what consensus has to tell.
     mutating func receive(_ event: ConsensusEvent, now: Instant) {
         switch event {
-        case .viewInstalled, .viewUsable, .leaderChanged, .roleChanged:
+        case .viewInstalled, .viewUsable, .roleChanged:
             viewChanged(now: now)
         case .completed(let ticket, let result):
             guard let request = operations.answered(ticket) else { return }

@@ -128,7 +128,7 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
             record(.evidence, on: node)
         case .stateReplaced: record(.stateReplaced, on: node)
         case .estranged: record(.estranged, on: node)
-        case .viewInstalled, .viewUsable, .leaderChanged, .applied, .completed, .readReady,
+        case .viewInstalled, .viewUsable, .applied, .completed, .readReady,
             .readRefused, .roleChanged, .contactWanted:
             break
         }

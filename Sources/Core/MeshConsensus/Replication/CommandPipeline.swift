@@ -324,7 +324,7 @@ struct CommandPipeline: Sendable {
                 return end(with: .left(.kicked), &context)
             case .merge(let record):
                 context.statistics.merges += 1
-                context.emit(.merged(record.report(at: entry.position)))
+                context.emit(.merged(MergeReport(record: record, position: entry.position)))
             case .command(let command, let result):
                 context.statistics.applied += 1
                 context.emit(.applied(position: entry.position, command: command, result: result))

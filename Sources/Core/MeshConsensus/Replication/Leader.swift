@@ -91,7 +91,9 @@ struct Leader: Sendable {
                 (me.map { [$0.tag] } ?? []) + announcer.confirmed
                 + followers.values.filter(\.isInstalled).map(\.process.tag)
             let votes: [UInt64] = Quorum.votes(of: holders, or: announcer.outside, context)
-            if view.primary, !view.required.areOutweighed(by: votes) { return nil }
+            if view.primary, !view.required.allSatisfy({ $0.isOutweighed(by: votes) }) {
+                return nil
+            }
         } else if context.log.commit == context.log.head {
             return context.log.commit
         }
