@@ -38,6 +38,7 @@ struct RegressionSeedTests {
             ("followers probe a leader whose links are full", .engine, 367_009_313),
             ("a removal waits for a dead member after an adoption", .engine, 603_181_196),
             ("a superseded compare-and-set also ran on a third branch", .engine, 603_182_867),
+            ("a member with a slow disk is left behind soon after its start", .engine, 49_259_371),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

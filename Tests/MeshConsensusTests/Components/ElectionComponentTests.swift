@@ -91,4 +91,16 @@ import Testing
         }
         #expect(actions == [nil, .suspend, nil, .startBranch])
     }
+
+    @Test("a forgotten quorum stays forgotten, also with a timeout longer than the clock has run")
+    func forgottenQuorum() {
+        var context = Context.fixture(me: 2, policy: .majority)
+        context.peers.refresh(diskDelay: context.now - .zero + .seconds(1), now: context.now)
+        var watch = QuorumWatch(now: context.now)
+        watch.forgetQuorum()
+        context.become(.suspended)
+        #expect(
+            watch.tick(leadsQuorum: false, election: Election(now: context.now), context) == nil
+        )
+    }
 }

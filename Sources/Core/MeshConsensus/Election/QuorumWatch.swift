@@ -4,8 +4,8 @@ import MeshWire
 struct QuorumWatch: Sendable {
     enum Action { case suspend, resume, startBranch, continueBranch }
 
-    /// When a quorum last stood behind the leader.
-    private var quorumAt: Instant
+    /// When a quorum last stood behind the leader; `nil` once a later view is known to have one.
+    private var quorumAt: Instant?
     /// When a suspended process starts a branch; `nil` if it never does.
     private var survivorAt: Instant?
     /// Whether a later primary view lacks committed entries of this one, which must therefore give up being primary.
@@ -19,7 +19,7 @@ struct QuorumWatch: Sendable {
 
     mutating func recordQuorum(now: Instant) { quorumAt = now }
 
-    mutating func forgetQuorum() { quorumAt = .zero }
+    mutating func forgetQuorum() { quorumAt = nil }
 
     mutating func didSuspend(_ context: Context) {
         survivorAt = context.log.policy.survivorTimeout.map {
@@ -36,7 +36,7 @@ struct QuorumWatch: Sendable {
     func deadline(promisedAt: Instant, _ context: Context) -> Instant {
         guard context.log.needsMajority else { return .distantFuture }
         switch context.role {
-        case .member, .leader: return (quorumAt + timeout(context)).next
+        case .member, .leader: return quorumAt.map { ($0 + timeout(context)).next } ?? context.now
         case .joining, .left: return .distantFuture
         case .suspended:
             // On long links, a view that is being formed gets its time first.
@@ -56,7 +56,8 @@ struct QuorumWatch: Sendable {
         }
         if leadsQuorum, context.log.isViewCommitted { quorumAt = context.now }
         let hasQuorum: Bool =
-            context.log.isMember && !isForked && context.now - quorumAt <= timeout(context)
+            context.log.isMember && !isForked
+            && quorumAt.map { context.now - $0 <= timeout(context) } == true
         guard context.role == .suspended else {
             return hasQuorum || context.role == .joining ? nil : .suspend
         }
