@@ -21,11 +21,13 @@ package final class WriteMark: Sendable {
     private struct State: ~Copyable {
         var file: FileDescriptor?
         var stamp: Int64 = 0
+        /// When the write began that gave the file this change time.
+        var stampedAt: ContinuousClock.Instant?
     }
 
-    /// The nanoseconds by which the change time may pass the stored one; spares most writes a second one.
-    private static let tolerance: Int64 = 100_000_000
-    /// The same when reading; after a power cut, the stored time may also lack the last unsynced writes.
+    /// The time by which the change time may pass the stored one; spares most writes a second one.
+    private static let tolerance: Duration = .milliseconds(100)
+    /// The same in nanoseconds when reading; after a power cut, the stored time may also lack the last unsynced writes.
     private static let readTolerance: Int64 = 250_000_000
 
     package let path: String
@@ -57,10 +59,10 @@ package final class WriteMark: Sendable {
             guard let file = state.file.take() else { return }
             // The second write stores the time of the first; a stalled disk may need more.
             for _ in 0..<4 {
+                let start: ContinuousClock.Instant = .now
                 try file.write(Self.encode(count, stamp: state.stamp).raw, at: 0)
-                let changed: Int64 = try file.status().changed_nanoseconds
-                if (0...Self.tolerance).contains(changed &- state.stamp) { break }
-                state.stamp = changed
+                if let stampedAt = state.stampedAt, .now - stampedAt <= Self.tolerance { break }
+                (state.stamp, state.stampedAt) = (try file.status().changed_nanoseconds, start)
             }
             state.file = consume file
         }

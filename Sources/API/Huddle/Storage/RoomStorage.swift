@@ -34,6 +34,8 @@ final class RoomStorage {
     /// Runs an operation after the earlier ones; the flag says whether it changes the disk.
     private let schedule: (Bool, @escaping @Sendable () -> Void) -> Void
     private let health: DiskHealth = DiskHealth()
+    /// Spares most writes the search for deleted files; `nil` for a simulated disk.
+    private let folder: FolderWatch?
     /// Whether the disk is real, and so can hang.
     private let isReal: Bool
     /// The room whose database was loaded or written.
@@ -44,6 +46,7 @@ final class RoomStorage {
 
     init(_ store: RoomStore?, database: (any StateDatabase)?) {
         self.store = store
+        folder = store.map { FolderWatch($0.path) }
         self.database = store == nil ? nil : database
         // A thread of its own keeps the syncs off the node's thread and those that tasks share.
         let thread: EventLoop? = store == nil ? nil : try? EventLoop(name: "huddle-disk")
@@ -54,7 +57,7 @@ final class RoomStorage {
     }
 
     init(_ disk: MemoryDisk, on loop: EventLoop) {
-        (store, isReal) = (disk, false)
+        (store, folder, isReal) = (disk, nil, false)
         database = disk.isDurable ? disk : nil
         schedule = { disk.enqueue(isWrite: $0, on: loop, $1) }
     }
@@ -159,9 +162,9 @@ final class RoomStorage {
         if exchange(&openRoom, with: room) != room, store.hasDatabase(room) {
             enqueue { database.setAside(path) }
         }
-        enqueue { [health, repair = makeRepair()] in
+        enqueue { [health, folder, repair = makeRepair()] in
             let hadFailed: Bool = health[.state] != nil
-            repair()
+            if hadFailed || health[.record] != nil || folder?.mayHaveChanged() != false { repair() }
             // After a failure, only a write of the whole state may follow.
             guard health[.record] == nil,
                 health[.state] == nil || hadFailed && write.snapshots != nil
