@@ -13,8 +13,9 @@ final class ControlConnection {
     }
 
     let id: Int
-    var pending: Int = 0
-    var tasks: [Task<Void, Never>] = []
+    /// The tasks of the unanswered requests, which are numbered in order of arrival.
+    var tasks: [Int: Task<Void, Never>] = [:]
+    var lastRequest: Int = 0
     var topics: Set<String> = []
     /// The tasks that serve its subscriptions to values.
     var watches: [Int: Task<Void, Never>] = [:]
@@ -113,7 +114,7 @@ final class ControlConnection {
     /// Stops everything that runs for this client.
     func close() {
         loop.remove(registration)
-        for task in tasks + watches.values { task.cancel() }
+        for task in Array(tasks.values) + watches.values { task.cancel() }
         for reader in readers.values { reader.task?.cancel() }
         publisher?.assumeIsolated { $0.close() }
         subscriptions?.assumeIsolated { $0.close() }

@@ -216,16 +216,14 @@ package actor ControlServer {
         } catch {
             return send(Line.failure(error, id: json["id"]), to: connection)
         }
-        guard connection.pending < ControlMessage.pendingMaximum else {
+        guard connection.tasks.count < ControlMessage.pendingMaximum else {
             let failure = ControlFailure("busy", "too many pending requests on this connection")
             return send(Line.failure(failure, id: json["id"]), to: connection)
         }
-        connection.pending += 1
-        let task = Task { [id = connection.id] in await self.serve(line, json, on: id) }
-        connection.tasks.append(task)
-        // Finished tasks are cheap to keep for a while, and few: cut the list when it is long.
-        if connection.tasks.count > 4 * ControlMessage.pendingMaximum {
-            connection.tasks.removeFirst(ControlMessage.pendingMaximum)
+        connection.lastRequest += 1
+        connection.tasks[connection.lastRequest] = Task {
+            [id = connection.id, number = connection.lastRequest] in
+            await self.serve(line, json, number: number, on: id)
         }
     }
 
@@ -242,7 +240,7 @@ package actor ControlServer {
         }
     }
 
-    private func serve(_ line: [UInt8], _ json: JSON, on id: Int) async {
+    private func serve(_ line: [UInt8], _ json: JSON, number: Int, on id: Int) async {
         let answer: String
         do {
             let request = try Request(line: line, json: json)
@@ -251,7 +249,7 @@ package actor ControlServer {
             answer = Line.failure(ControlFailure(describing: error), id: json["id"])
         }
         guard let connection = connections[id] else { return }
-        connection.pending -= 1
+        connection.tasks[number] = nil
         send(answer, to: connection)
         for event in connection.owed { send(event, to: connection) }
         connection.owed = []
