@@ -44,7 +44,10 @@ extension ByteReader {
 /// A count as a varint, and the elements.
 extension Array: WireEncodable where Element: WireEncodable {
     func encode(into writer: inout ByteWriter) {
-        if Element.self == UInt8.self, let blob = self as? [UInt8] { return writer.writeBlob(blob) }
+        // Without the detour through `Any`, each byte would be cast by itself.
+        if Element.self == UInt8.self, let blob = self as Any as? [UInt8] {
+            return writer.writeBlob(blob)
+        }
         writer.writeCount(count)
         for element in self { element.encode(into: &writer) }
     }
