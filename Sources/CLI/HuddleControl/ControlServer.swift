@@ -221,10 +221,17 @@ package actor ControlServer {
             return send(Line.failure(failure, id: json["id"]), to: connection)
         }
         connection.lastRequest += 1
-        connection.tasks[connection.lastRequest] = Task {
-            [id = connection.id, number = connection.lastRequest] in
-            await self.serve(line, json, number: number, on: id)
-        }
+        let (id, number): (Int, Int) = (connection.id, connection.lastRequest)
+        // Without a preference, the room's answer would reach the task by way of another thread.
+        // Other requests may block or compute for long, so they keep off the node's thread.
+        connection.tasks[number] =
+            if json["op"]?.text?.hasPrefix("values.") == true {
+                Task(executorPreference: node.executor) {
+                    await self.serve(line, json, number: number, on: id)
+                }
+            } else {
+                Task { await self.serve(line, json, number: number, on: id) }
+            }
     }
 
     /// Passes a request on without a task, so that a connection's messages keep their order.
