@@ -160,6 +160,9 @@ func readBytes(_ descriptor: Int32, limit: Int, appendingTo bytes: inout [UInt8]
     return Int(result)
 }
 
+/// Lets a thread run that waits for this one's processor.
+package func yieldProcessor() { sched_yield() }
+
 /// Writes bytes to a socket; answers how many it took or a negated `errno`.
 func writeBytes(_ descriptor: Int32, _ bytes: ArraySlice<UInt8>) -> Int {
     guard !bytes.isEmpty else { return 0 }

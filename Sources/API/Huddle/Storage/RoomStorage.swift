@@ -180,6 +180,9 @@ final class RoomStorage {
             }
             completion(health[.state] == nil)
         }
+        // The kernel often queues the disk's thread behind this one, which goes on to verify and apply
+        // earlier entries. That work can wait until the disk is busy.
+        if isReal { yieldProcessor() }
     }
 
     func closeDatabase() { if let database { enqueue { database.close() } } }
