@@ -20,7 +20,7 @@ private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     var reader: ByteReader = ByteReader(bytes.raw)
     var room: RoomState = RoomState(digest: { Hash.digest(.participant, $0) })
     switch choice % 18 {
-    case 0, 1: _ = Consensus<RoomState>.fault(in: bytes.raw)
+    case 0, 1: _ = try MeshConsensus.Message.decode(bytes.raw)
     case 2, 3:
         try room.restore(from: bytes.raw)
         precondition(room.snapshot() == bytes, "a state has one encoding")
