@@ -13,6 +13,8 @@ struct FailureDetector: Sendable {
     private(set) var probeCount: Int = 0
     /// When the process's host reported its port closed, unless it has been heard since.
     private(set) var refusedAt: Instant?
+    /// When the token bucket for such reports, which holds four, is full again.
+    private var refusalsRefillAt: Instant = .distantPast
     private var nextProbe: Instant
     private var lastVouched: Instant
     private var queuedUntil: Instant = .distantPast
@@ -30,8 +32,13 @@ struct FailureDetector: Sendable {
     mutating func recordVouch(now: Instant) { (lastVouched, refusedAt) = (now, nil) }
 
     /// Records a hint that the process has ended, which starts a new burst of probes.
+    ///
+    /// Hints are rate-limited, because each probe can draw another forged one.
     mutating func recordRefusal(now: Instant) {
-        if refusedAt == nil { (refusedAt, probeCount) = (now, 0) }
+        guard refusedAt == nil, refusalsRefillAt <= now + Timeout.closedPortInterval * 3
+        else { return }
+        refusalsRefillAt = max(refusalsRefillAt, now) + Timeout.closedPortInterval
+        (refusedAt, probeCount) = (now, 0)
     }
 
     func isVouchedFor(since instant: Instant) -> Bool { lastVouched > instant }

@@ -29,7 +29,7 @@ enum Probing {
             context.peers[process.tag]?.path.hasHelper == false
         else { return }
         context.updateLink(process.tag) { $0.detector.recordRefusal(now: $1) }
-        probeIfDue(process, &context)
+        if context.peers[process.tag]?.detector.refusedAt != nil { probeIfDue(process, &context) }
     }
 
     /// Returns whether the leader has a quorum and was heard so lately that nobody may replace it.

@@ -68,6 +68,8 @@ struct Timeout: Sendable {
     /// How long, besides a round trip, probes may go unanswered after a leader's port was reported closed.
     static let closedPort: Duration = .milliseconds(10)
     static let closedPortProbe: Timeout = Timeout(4, over: 8)
+    /// The least average time between two reports of a closed port that are followed up.
+    static let closedPortInterval: Duration = .milliseconds(250)
     /// A member that is heard this soon after its eviction was suspected falsely.
     static let falseSuspicion: Duration = .seconds(10)
     static let cautionLifetime: Duration = .seconds(300)
