@@ -39,6 +39,8 @@ struct RegressionSeedTests {
             ("a removal waits for a dead member after an adoption", .engine, 603_181_196),
             ("a superseded compare-and-set also ran on a third branch", .engine, 603_182_867),
             ("a member with a slow disk is left behind soon after its start", .engine, 49_259_371),
+            ("a full window is split after an outage on a reordering link", .engine, 29_876_807),
+            ("a large message is split when a partition heals", .engine, 29_877_491),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -26,7 +26,11 @@ final class SendRate {
 
     /// The packets that the fast lane may have in flight beyond the window; control messages get one.
     private static let reservePackets: Int = 8
+    /// The packets in flight while they are split for a path that is not yet known to be narrow.
+    private static let tentativeSplitPackets: Int = 32
 
+    /// Whether the current packet is for a path that may drop large datagrams.
+    var isSplitting: Bool = false
     /// The bytes per second above which the path is known to drop packets.
     var limit: Double = .infinity
     /// The bytes of frames that fit into a packet.
@@ -71,7 +75,13 @@ final class SendRate {
     var pacingRate: Double {
         min(congestion.rate(smoothed: smoothedRoundTrip), min(limit, policer.limit))
     }
-    var hasWindow: Bool { inFlight.all < congestion.window }
+    var hasWindow: Bool { isWindowOpen && !awaitsSplitVerdict }
+    private var isWindowOpen: Bool { inFlight.all < congestion.window }
+    /// An outage looks like a narrow path at first, so few packets are split until probes tell them apart.
+    private var awaitsSplitVerdict: Bool {
+        isSplitting && !narrowPath.isConfirmed
+            && inFlight.all >= Self.tentativeSplitPackets * PacketBuilder.floorBytes
+    }
     var isQueueShort: Bool { congestion.queueDelay <= congestion.target }
     var allowsData: Bool { hasWindow && pacer.isOpen() }
     var allowsBackground: Bool { inFlight.background < background.window }
@@ -111,7 +121,7 @@ final class SendRate {
         deadline = .never
         if hasData {
             refill(now: now)
-        } else if hasWindow {
+        } else if isWindowOpen {
             markApplicationLimited()
         }
     }
@@ -127,6 +137,7 @@ final class SendRate {
     func noteBacklog(isBackgroundOnly: Bool, now: Instant) {
         if !allowsData {
             (isLimited.now, isLimited.background) = (true, true)
+            if awaitsSplitVerdict { markApplicationLimited() }
             guard hasWindow else { return }
             deadline = pacer.opens(rate: pacingRate, packetBytes: packetBytes, now: now)
         } else if isBackgroundOnly {
@@ -138,7 +149,7 @@ final class SendRate {
     func takePathProbe(maximum: Int, now: Instant) -> Int? {
         // No timer would wake an idle sender for the pacer, and these probes are one per round trip.
         guard !narrowPath.isNarrow else {
-            return hasWindow && narrowPath.takeProbe(now: now) ? Limits.datagramFloorBytes : nil
+            return isWindowOpen && narrowPath.takeProbe(now: now) ? Limits.datagramFloorBytes : nil
         }
         guard allowsData else { return nil }
         let size: Int? = path.probe(maximum: maximum, rate: sizingRate, now: now)

@@ -18,7 +18,7 @@ package final class Connection {
     /// The packet that ``build(space:number:now:)`` has assembled.
     let packet: PacketBuilder = PacketBuilder()
     /// Whether that packet is for a path that may drop large datagrams.
-    private(set) var isSplitting: Bool = false
+    var isSplitting: Bool { rate.isSplitting }
     private(set) var received: (packets: UInt64, bytes: UInt64) = (0, 0)
 
     private let configuration: TransportConfiguration
@@ -228,7 +228,7 @@ package final class Connection {
             return false
         }
         let space: PacketSpace = recovery.spaces[index]
-        isSplitting = isCurrent && (rate.narrowPath.isNarrow || recovery.isStalled(now: now))
+        rate.isSplitting = isCurrent && (rate.narrowPath.isNarrow || recovery.isStalled(now: now))
         packet.begin(capacity: packetCapacity)
         guard fill(space, isCurrent: isCurrent, now: now) else { return false }
         packet.pad()
