@@ -41,6 +41,7 @@ struct RegressionSeedTests {
             ("a member with a slow disk is left behind soon after its start", .engine, 49_259_371),
             ("a full window is split after an outage on a reordering link", .engine, 29_876_807),
             ("a large message is split when a partition heals", .engine, 29_877_491),
+            ("a pause makes a hung write look like a slow disk", .engine, 32_108_147),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -21,6 +21,8 @@ struct LogWriter: Sendable {
     private var retryAt: Instant?
     /// Whether the write in flight has taken too long.
     private var isHung: Bool = false
+    /// Whether this process was paused during the write in flight, which may have hung meanwhile.
+    private var wasPaused: Bool = false
     /// Whether the last write took less time than a leader waits before it resends entries.
     private(set) var isFast: Bool = false
     private var synced: Mark = Mark()
@@ -68,7 +70,10 @@ struct LogWriter: Sendable {
     }
 
     /// Keeps a pause of this process from counting as the disk's delay.
-    mutating func resume(now: Instant) { inFlight?.start = now }
+    mutating func resume(now: Instant) {
+        inFlight?.start = now
+        wasPaused = inFlight != nil
+    }
 
     /// Returns the next write, if one is due; `replicas` ends with the applied state.
     mutating func nextWrite(
@@ -122,9 +127,10 @@ struct LogWriter: Sendable {
         guard let (expected, mark, start) = inFlight, expected == id else { return false }
         (inFlight, isFast) = (nil, now - start < Timeout.fastWrite)
         // A hang says nothing about the next write.
-        if !exchange(&isHung, with: false), now - start >= slowest.time || now >= slowest.expiry {
+        if !isHung, !wasPaused, now - start >= slowest.time || now >= slowest.expiry {
             slowest = (now - start, now + Timeout.slowWriteLifetime + (now - start) * 20)
         }
+        (isHung, wasPaused) = (false, false)
         retryAt = isStored ? nil : now + Timeout.writeRetry
         // After a failure the disk's contents are uncertain, so the retry replaces all of them.
         if isStored { synced = mark } else { hashes = [] }
