@@ -70,8 +70,8 @@ extension MPVPlayer {
         switch name {
         case "start-file":
             startedEntry = fields["playlist_entry_id"]?.whole ?? 0
-            // A script or a dropped file has replaced the item.
-            if startedEntry != entry, !pending.values.contains(.load) { ask(["stop"]) }
+            // A script or a dropped file has replaced the item. Events of earlier items can follow its reply.
+            if startedEntry > entry, !pending.values.contains(.load) { ask(["stop"]) }
         case "shutdown": isQuitting = true
         case "seek" where progress == .shown:
             // At the end of a file, mpv follows our seek with one to the last frame.
