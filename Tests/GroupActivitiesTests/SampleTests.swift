@@ -114,7 +114,9 @@ struct SampleTests {
             bob.tell("end")
             for peer in [ada, bob] {
                 try await peer.expect("session ended")
-                #expect(peer.lines.count { $0.hasPrefix("initial audience") } == 1)
+                // The other participant may appear before the subscription is released, but not this one.
+                #expect(peer.lines.contains { $0.hasPrefix("initial audience") })
+                #expect(!peer.lines.contains("initial audience 2"))
             }
         }
     }
