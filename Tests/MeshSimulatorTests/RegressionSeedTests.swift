@@ -42,6 +42,10 @@ struct RegressionSeedTests {
             ("a full window is split after an outage on a reordering link", .engine, 29_876_807),
             ("a large message is split when a partition heals", .engine, 29_877_491),
             ("a pause makes a hung write look like a slow disk", .engine, 32_108_147),
+            (
+                "a command keeps the retry interval of a link that has recovered", .engine,
+                92_223_332
+            ),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -9,6 +9,9 @@ struct RequestTracker: Sendable {
         var interval: Duration = .zero
         /// The leader's answer, which waits until this process has applied the command.
         var answer: Completion?
+
+        /// `limit` is the current cap, which falls when a slow link recovers.
+        func retryAt(within limit: Duration) -> Instant { sentAt + min(interval, limit) }
     }
 
     private struct Read: Sendable {
@@ -111,8 +114,9 @@ struct RequestTracker: Sendable {
 
     /// Returns when ``send(to:_:)`` has something to do.
     func deadline(for leader: ProcessID, _ context: Context) -> Instant {
-        window(context).reduce(readDeadline(after: retry(leader, context).lowerBound)) {
-            $1.answer == nil ? min($0, $1.sentAt + $1.interval) : $0
+        let retry: ClosedRange<Duration> = retry(leader, context)
+        return window(context).reduce(readDeadline(after: retry.lowerBound)) {
+            $1.answer == nil ? min($0, $1.retryAt(within: retry.upperBound)) : $0
         }
     }
 
@@ -123,7 +127,7 @@ struct RequestTracker: Sendable {
         )
         for index in window(context).indices
         where writes[index].answer == nil
-            && context.now - writes[index].sentAt >= writes[index].interval
+            && context.now >= writes[index].retryAt(within: retry.upperBound)
         {
             let doubled: Duration = max(retry.lowerBound, writes[index].interval * 2)
             writes[index].sentAt = context.now
