@@ -123,10 +123,12 @@ struct MPVPlayerTests {
     }
 
     @Test("of two items loaded at once only the second is told of") func replaced() async throws {
+        // The clips are made on first use, which would give the first item time to fail.
+        let (sound, film) = (Clips.sound, Clips.film)
         let test = try await TestPlayer()
         try await test.player.load(PlayerSource(file: "/dev/null"))
-        try await test.player.load(PlayerSource(file: Clips.sound))
-        try await test.load(Clips.film)
+        try await test.player.load(PlayerSource(file: sound))
+        try await test.load(film)
         #expect(test.log.reports.count { $0 == .restarted } == 1)
         #expect(!test.log.outputs.contains { if case .failed = $0 { true } else { false } })
         await test.player.end()
