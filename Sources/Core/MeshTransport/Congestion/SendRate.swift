@@ -30,7 +30,7 @@ final class SendRate {
     private static let tentativeSplitPackets: Int = 32
 
     /// Whether the current packet is for a path that may drop large datagrams.
-    var isSplitting: Bool = false
+    private(set) var isSplitting: Bool = false
     /// The bytes per second above which the path is known to drop packets.
     var limit: Double = .infinity
     /// The bytes of frames that fit into a packet.
@@ -115,6 +115,12 @@ final class SendRate {
     func clearFlight() { inFlight = (0, 0) }
 
     // MARK: Sending
+
+    /// Decides whether the next packet is split, which one of a former space never is.
+    @inline(__always)
+    func chooseSplitting(isCurrentSpace: Bool, isStalled: Bool) {
+        isSplitting = isCurrentSpace && (narrowPath.isNarrow || isStalled)
+    }
 
     /// Prepares for a packet; without data to send, the coming rate samples measure the application.
     func beginPacket(hasData: Bool, now: Instant) {

@@ -228,7 +228,7 @@ package final class Connection {
             return false
         }
         let space: PacketSpace = recovery.spaces[index]
-        rate.isSplitting = isCurrent && (rate.narrowPath.isNarrow || recovery.isStalled(now: now))
+        rate.chooseSplitting(isCurrentSpace: isCurrent, isStalled: recovery.isStalled(now: now))
         packet.begin(capacity: packetCapacity)
         guard fill(space, isCurrent: isCurrent, now: now) else { return false }
         packet.pad()
