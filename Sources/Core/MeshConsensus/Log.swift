@@ -129,10 +129,22 @@ struct Log: Sendable {
         entries.append(entry)
     }
 
-    /// Appends those of `others` that continue the log, up to the index `last`.
-    mutating func extend(with others: [Entry], through last: UInt64, digest: ([UInt8]) -> Digest) {
-        for entry in others where entry.position.index == head &+ 1 && head < last {
-            guard accepts(entry) else { return }
+    /// Appends a batch's new entries up to the index `last`, if its chain passes through this log's head.
+    mutating func extend(
+        with batch: Message.Append,
+        through last: UInt64,
+        digest: ([UInt8]) -> Digest
+    ) {
+        // The sender may have changed its branch since it sent the entries that overlap.
+        var overlap: Log = Log(
+            base: Position(epoch: .zero, index: batch.previous),
+            hash: batch.previousHash
+        )
+        for entry in batch.entries where overlap.head < head && overlap.accepts(entry) {
+            overlap.append(entry, digest: digest)
+        }
+        guard overlap.holds(head, headHash) else { return }
+        for entry in batch.entries where head < last && accepts(entry) {
             append(entry, digest: digest)
         }
     }

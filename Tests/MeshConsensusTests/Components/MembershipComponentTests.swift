@@ -40,6 +40,29 @@ import Testing
         #expect((source.statistics.snapshotsServed, learner.statistics.snapshotsTaken) == (1, 1))
     }
 
+    @Test(
+        "a learner continues its entries only with a batch of the same branch",
+        arguments: [true, false]
+    )
+    func overlappingBatches(isSameBranch: Bool) throws {
+        var (source, learner) = (Context.fixture(me: 1), Context.outsider(4))
+        var later = source
+        source.log.sequence(.command(command(1, of: 2)))
+        for tag in [isSameBranch ? 2 : 3, 1] as [UInt64] {
+            later.log.sequence(.command(command(1, of: tag)))
+        }
+        learner.connect(1)
+        var catchUp = CatchUp(from: peer(1), target: nil, &learner)
+        let genesis = try #require(source.log.genesis)
+        let batches = [source, later].compactMap { $0.log.batch(1...$0.log.head, budget: 9999) }
+        for message in [Message.offer(.delta(genesis: genesis, index: 0))]
+            + batches.map(Message.entries)
+        {
+            _ = catchUp.receive(Inbound(message, from: 1), protected: .zero, &learner)
+        }
+        #expect(learner.log.chain.headHash == (isSameBranch ? later : source).log.chain.headHash)
+    }
+
     @Test("redirects cannot grow the list of contacts without bound")
     func redirects() {
         var context = Context.outsider(200)

@@ -212,9 +212,7 @@ struct Candidate: Sendable {
             return .wait
         }
         let before: UInt64 = log.head
-        if batch.previous > log.base.index || log.holds(batch.previous, batch.previousHash) {
-            log.extend(with: batch.entries, through: goal.head.index, digest: context.log.digest)
-        }
+        log.extend(with: batch, through: goal.head.index, digest: context.log.digest)
         fetched = log
         if log.head == goal.head.index {
             return log.headHash == goal.headHash ? finish(&context) : retry(without: [source.tag])

@@ -125,13 +125,7 @@ struct CatchUp: Sendable {
         }
         guard var log = staged.take() else { return [] }
         let before: UInt64 = log.head
-        if batch.previous != before || batch.previousHash == log.headHash {
-            log.extend(
-                with: batch.entries,
-                through: target?.previous.index ?? .max,
-                digest: context.log.digest
-            )
-        }
+        log.extend(with: batch, through: target?.previous.index ?? .max, digest: context.log.digest)
         staged = target == nil ? log.empty(at: log.head) : log
         var actions: [Action] = []
         if target == nil, !learn(log.entries, inbound, actions: &actions, &context) {
