@@ -46,6 +46,7 @@ struct RegressionSeedTests {
                 "a command keeps the retry interval of a link that has recovered", .engine,
                 92_223_332
             ),
+            ("a member is still leaving after the heal", .engine, 30_512_255),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -24,6 +24,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var records: [Int: RoomRecord] = [:]
     /// The nodes that left the room of their own will and have not come back.
     var leavers: Set<Int> = []
+    /// The processes that were asked to leave and are not out yet.
+    private var departing: Set<Life> = []
+    private var departedAt: Instant = .zero
     /// The nodes whose session join is on its way.
     var joining: [Int: UInt64] = [:]
     /// The nodes whose way back into the room failed and that try again.
@@ -112,8 +115,11 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         try perform(.adoptPrimary, on: index)
     }
 
+    override var lastLeave: Instant? { departing.isEmpty ? departedAt : nil }
+
     override func leave(_ index: Int) throws(Violation) {
         leavers.insert(index)
+        if world.nodes[index].process?.role != nil { departing.insert(life(index)) }
         try perform(.leaveRoom(takeRequest(index, .control)), on: index)
     }
 
@@ -127,6 +133,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         // order: a filter keeps none
         pending = pending.filter { $0.value.life != life }
         joining[life.node] = nil
+        if departing.remove(life) != nil { departedAt = world.time }
     }
 
     override var diagnosis: String {

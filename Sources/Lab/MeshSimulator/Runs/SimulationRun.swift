@@ -167,6 +167,9 @@ package class SimulationRun<Process: MeshProcess> {
     /// What is still missing besides one view and equal states; `nil` if nothing.
     func unfinished() -> String? { nil }
 
+    /// When the last process that was asked to leave the room was out; `nil` while one is leaving.
+    var lastLeave: Instant? { .zero }
+
     /// What the processes are at, for people who look into a run.
     var diagnosis: String { "" }
 
@@ -301,7 +304,8 @@ package class SimulationRun<Process: MeshProcess> {
         try converge(since: healed, isDecided: isDecided)
         report.figures.heals.append(world.time - healed)
         // What was begun before the heal, such as taking in one who died meanwhile, comes to its end.
-        try advance(to: max(world.time, healed + .milliseconds(500)))
+        let quiet: Instant = try awaitLeavers(since: healed)
+        try advance(to: max(world.time, quiet + .milliseconds(500)))
         try converge(since: healed)
         let view = core().first?.view?.epoch
         let stability = options.seed % 16 == 0 ? Self.longStability : Self.stability
@@ -317,6 +321,17 @@ package class SimulationRun<Process: MeshProcess> {
         report.figures.operations = history.count
         report.figures.searches = history.searches.made
         report.figures.undecided = history.searches.undecided
+    }
+
+    /// Returns when the heal and all leaves were over; until then, the view may change for a leaver.
+    private func awaitLeavers(since healed: Instant) throws(Violation) -> Instant {
+        while true {
+            if let lastLeave { return max(lastLeave, healed) }
+            guard world.time < healed + Self.healLimit else {
+                throw Violation(Convergence.invariant, "a leave does not finish; \(diagnosis)")
+            }
+            try advance(to: world.time + .milliseconds(20))
+        }
     }
 
     /// Lets a person say that this is the room now, where those who had the weight are gone for good.
