@@ -185,7 +185,7 @@ package actor PlayerHost {
     /// Where all are, as this player shows it; or as the others do, if it is elsewhere.
     private var place: Int64 {
         let own: Int64 = follower.position ?? 0
-        guard link.coordinator.target != nil, state.isSeekable, let group = groupPosition,
+        guard link.coordinator.target != nil, let group = groupPosition,
             !state.isRunning || abs(group - own) > 250_000_000
         else { return own }
         return group
@@ -196,6 +196,25 @@ package actor PlayerHost {
         guard let timeline = link.coordinator.view?.timeline else { return nil }
         guard timeline.phase == .running else { return timeline.itemTime }
         return link.clock.map { timeline.position(at: $0.session(at: SystemClock.now())) }
+    }
+
+    /// Whether the player cannot go where the group is: its source cannot seek, or its copy is too short.
+    package nonisolated var isOutOfReach: Bool {
+        let (state, tolerance): (PlayerState, Int64) = (current, 2_000_000_000)
+        guard state.stage == .shown, let phase = link.coordinator.target?.phase, phase != .ended,
+            let group = groupPosition
+        else { return false }
+        guard state.isSeekable else { return abs(group - state.position) > tolerance }
+        return state.duration > 0 && group - state.duration > tolerance
+    }
+
+    /// Whether another viewer may still be playing what this one cannot reach, for all that is known.
+    private var mayOthersPlayOn: Bool {
+        guard isOutOfReach, let view = link.coordinator.view else { return false }
+        return view.state.seats.contains {
+            $0.participant != view.participant && view.present.contains($0.participant)
+                && $0.item == item && $0.card != ItemCard() && $0.card.duration == 0
+        }
     }
 
     /// The length of the longest copy in the group, or 0 if none is known.
@@ -468,7 +487,7 @@ package actor PlayerHost {
         switch output {
         case .command(let command): send(command)
         case .ready(let revision): link.report(.ready(revision: revision))
-        case .ended(let revision): link.report(.ended(revision: revision))
+        case .ended(let revision): if !mayOthersPlayOn { link.report(.ended(revision: revision)) }
         case .stalled(true): if stall == nil { stall = link.tell { $0.begin(.stallRecovery) } }
         case .stalled(false):
             guard let stall else { return }
