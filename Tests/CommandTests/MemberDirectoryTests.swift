@@ -73,6 +73,18 @@ struct MemberDirectoryTests {
         #expect(try members.resolve(cy.shortFingerprint, in: .recipients) == cy)
     }
 
+    @Test(arguments: [true, false])
+    func labelsAProgramOnlyIfItBorrowsAnotherPersonsName(isOwn: Bool) {
+        let owner = isOwn ? bob : ada
+        let members = MemberDirectory(
+            [Entry(key: bob, name: "bob"), Entry(key: cy, name: "bob", owner: owner)],
+            known: KnownKeys(in: Places(below: "/nonexistent")),
+            owners: [cy: owner]
+        )
+        #expect(members.label(of: cy) == (isOwn ? nil : "bob (\(ada.shortFingerprint))"))
+        #expect((members.label(of: bob) == nil) == isOwn)
+    }
+
     @Test(arguments: [false, true])
     func refusesAChangedKeyUntilItIsVerified(wasVerified: Bool) throws {
         let entries = [Entry(key: cy, name: "bob")]

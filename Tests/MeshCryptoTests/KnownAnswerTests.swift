@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 10.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 11.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "ac7d5a0e5cd98c2ba9def37445d69372")
-        #expect(fingerprint(run.second) == "27d185bea95c968b2828d26bf9489dd2")
-        #expect(fingerprint(run.third) == "0d728ce9228f820730d95ba3042b0fb7")
+        #expect(fingerprint(run.first) == "f740b7a69b222fee43a3fa70b2efda78")
+        #expect(fingerprint(run.second) == "60f36d6a2ecd3653994f160ea562016e")
+        #expect(fingerprint(run.third) == "df614d31ffa4f39d039b16aad2d28ef6")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "5a6c5fc6822e2d827adbdc36e4b8c285")
+        #expect(fingerprint(data) == "44d5b9d1d4f72029f1615b9e88b90b07")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "ea3ed5adfc1ce73f1abf981c024b9d93")
+        #expect(fingerprint(hello) == "920921875ff21c137abdef8c1a17213f")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "8a7c475142a5bb9869d0f808a442e7d4")
+        #expect(fingerprint(retry) == "ada50946379ae6ad0e50a537d3d2d8ab")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "d5f006fd89d88481d2292f59d3178a28")
-        #expect(fingerprint(run.second) == "021219fb453039f6c8385ceb402ebcbd")
-        #expect(fingerprint(run.third) == "e4acae7b685e0ef3bfb5fcf6d199bdec")
+        #expect(fingerprint(run.first) == "79e86cce55d05aeae22e30b0485169ad")
+        #expect(fingerprint(run.second) == "0e90bc3c64f71aea8cc6db9d9f14753a")
+        #expect(fingerprint(run.third) == "50bf8c5b8c9472350ad61079d576372b")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "e769bd8b7e735260dcd617fd575841e4")
+        #expect(fingerprint(data) == "651e873a720ca277e5d397a1e948ea96")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "49af0fbf03c694385396bfc78f32aa5e")
+        #expect(fingerprint(member) == "99b8a90c481d290140d8cda39374ad26")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "f04ddaf7cbed26f60bfc36f50e4d9d09")
+        #expect(fingerprint(joining) == "b0275f4401eff831f053d4bce8d03655")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -147,6 +147,7 @@ enum Layers {
         "Glibc": [
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
             "Sources/System/MeshStore/FilePath.swift",
+            "Sources/System/MeshStore/FileAttributes.swift",
             "Sources/CLI/HuddleCommand/", "Sources/CLI/HuddleConsole/", "Sources/Lab/HuddleLab/",
             "Sources/Lab/HuddleBench/", "Sources/CLI/HuddleDesktop/", "Sources/CLI/HuddleWeb/",
         ],
@@ -168,6 +169,7 @@ enum Layers {
         "Sources/System/MeshNet/LinuxCalls.swift",
         "Sources/System/MeshNet/EventLoop+Executor.swift",
         "Sources/System/MeshStore/FileCalls.swift", "Sources/System/MeshStore/FilePath.swift",
+        "Sources/System/MeshStore/FileAttributes.swift",
         "Sources/API/HuddleTesting/GlobalJobs.swift",
         "Sources/API/HuddleSQLite/SQLiteConnection.swift",
         // The command's own calls of the system: processes, signals, terminal.

@@ -134,11 +134,13 @@ def finish(sender: Node, receiver: Node) -> bool:
     return filecmp.cmp(sender.folder / "file", receiver.folder / "file", shallow=False)
 
 
-def large() -> bool:
-    def peak(node: Node) -> int:
-        assert node.process
-        return int(Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0])
+def peak(node: Node) -> int:
+    """The most memory that a node has used, in KiB."""
+    assert node.process
+    return int(Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0])
 
+
+def large() -> bool:
     with room(2, "available") as nodes:
         before = [peak(node) for node in nodes]
         offer(nodes[0], nodes[1], 5000)
@@ -163,6 +165,29 @@ def many() -> bool:
         return subprocess.call(["diff", "-r", sender.folder / "tree", receiver.folder / "tree"]) == 0
 
 
+def loose() -> bool:
+    with room(2, "available") as (sender, receiver):
+        receiver.kill()
+        receiver.start("--accept", "all", "--accept-dir", f"{receiver.folder}/in")
+        retry(lambda: receiver.room().get("viewSize") == 2)
+        (sender.folder / "out").mkdir()
+        rows = []
+        for first in range(0, 5000, 250):
+            paths = [sender.folder / f"out/{number}.jpg" for number in range(first, first + 250)]
+            for path in paths:
+                path.write_bytes(os.urandom(2000))
+            start = time.monotonic()
+            subprocess.run(
+                [HUDDLE, "send", *paths], env=sender.environment, stdout=subprocess.DEVNULL, check=True)
+            rows.append(((time.monotonic() - start) * 4, peak(sender) / 1024, peak(receiver) / 1024))
+            print("{} files: {:.1f} ms each; peak memory {:.1f} and {:.1f} MiB".format(
+                first + 250, *rows[-1]), flush=True)
+        # The first batch uses the burst that the room allows, and the first 1,500 files fill bounded lists.
+        is_level = rows[-1][0] <= 1.1 * rows[1][0] and all(rows[-1][n] <= 1.1 * rows[5][n] for n in (1, 2))
+        is_equal = subprocess.call(["diff", "-r", sender.folder / "out", receiver.folder / "in"]) == 0
+        return is_equal and is_level
+
+
 def kills() -> bool:
     def sent() -> int:
         return int(Path("/proc/net/dev").read_text().split("lo:")[1].split()[0])
@@ -185,5 +210,6 @@ def kills() -> bool:
 
 if __name__ == "__main__":
     shell("ip link set lo up")
-    parts: dict[str, Callable[..., bool]] = {"film": film, "large": large, "many": many, "kills": kills}
+    parts: dict[str, Callable[..., bool]] = {
+        "film": film, "large": large, "many": many, "loose": loose, "kills": kills}
     sys.exit(0 if parts[sys.argv[1]](*sys.argv[2:]) else 1)

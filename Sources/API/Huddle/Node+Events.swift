@@ -141,7 +141,7 @@ extension Node {
 
     /// Ends everything that belongs to the room, so that its handles are inert from here on.
     private func endMembership(_ reason: GroupSessionError) {
-        (view, storage.record) = (nil, nil)
+        (view, storage.record, formerOffers) = (nil, nil, nil)
         end(nil, reason)
         exchange(&scope, with: MembershipScope()).finish()
         memberships.advance()

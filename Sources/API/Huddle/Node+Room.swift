@@ -40,6 +40,12 @@ extension Node {
     /// The permanent keys that may connect, whether or not they are listed in ``members``.
     package var admittedKeys: [NodeID] { engine.roster?.permanentMembers ?? [] }
 
+    /// The keys that were removed from the room, and their programs.
+    package var revokedKeys: Set<NodeID> { engine.roster?.revoked ?? [] }
+
+    /// The node that let in each present or recent program.
+    package var programOwners: [NodeID: NodeID] { engine.roster?.owners ?? [:] }
+
     /// Whether the room's secret alone admits a key, as in a room stored in format 1.
     package var admitsAnyKey: Bool { engine.roster?.isOpen == true }
 

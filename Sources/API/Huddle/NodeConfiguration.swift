@@ -59,6 +59,8 @@ public struct NodeConfiguration: Sendable {
     ///
     /// It is for nodes that join sessions for clients, each of which reads only some channels.
     package var releasesUnreadChannels: Bool = false
+    /// Whether resuming a room notes this node's file offers, which takes another pass over the stored log.
+    package var remembersOffers: Bool = false
     /// Receives each packet with its plaintext while the node has a fault rule; only the lab sets it.
     package var capture: (@Sendable (CapturedPacket) -> Void)?
     /// Makes the store of a durable node.

@@ -121,9 +121,12 @@ extension ControlServer {
             var line: ChatEvent = await event(from: message.sender)
             let content: ChatLine = ChatLine(payload: message.payload[...])
             (line.text, line.isLocal) = (content.text, false)
-            (line.from, line.label) = (
-                content.author(sentBy: line.from), line.label.map(content.author)
-            )
+            if content.guest != nil {
+                let directory: MemberDirectory = await names.directory()
+                let host: NodeID = directory.person(of: message.sender.node)
+                line.from = content.author(sentBy: directory.name(of: host))
+                line.label = directory.label(of: host).map(content.author)
+            }
             record(line)
         }
         // The session is over; the next line starts a new one.
@@ -148,10 +151,12 @@ extension ControlServer {
     }
 
     private func event(from who: Participant) async -> ChatEvent {
-        ChatEvent(
+        let directory: MemberDirectory = await names.directory()
+        return ChatEvent(
             from: shown(who.name, who.node),
             fingerprint: who.node.fingerprint,
-            label: await names.directory().label(of: who.node)
+            label: directory.label(of: who.node),
+            isProgram: directory.person(of: who.node) == who.node ? nil : true
         )
     }
 

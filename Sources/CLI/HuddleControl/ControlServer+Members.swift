@@ -16,10 +16,11 @@ extension ControlServer {
         return directory.entries.map { directory.describe($0.key) }
     }
 
-    func sendFile(_ path: String, to texts: [String]) async throws -> FileReply {
+    func sendFile(_ path: String, to texts: [String], guest: String?) async throws -> FileReply {
         let directory: MemberDirectory = await names.directory()
         let recipients: [NodeID] = try texts.map { try directory.resolve($0, in: .recipients) }
-        return FileReply(file: try await files.send(FilePath(percentEncoded: path), to: recipients))
+        let source: FilePath = FilePath(percentEncoded: path)
+        return FileReply(file: try await files.send(source, to: recipients, guest: guest))
     }
 
     func verify(_ text: String) async throws -> KeyOwner {

@@ -54,16 +54,17 @@ extension ControlServer {
         case .listFaults: return await listFaults()
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
         case .sendChat(let text, let guest): return try await sendChat(text, guest: guest)
-        case .sendFile(let path, let to): return try await sendFile(path, to: to ?? [])
+        case .sendFile(let path, let to, let guest):
+            return try await sendFile(path, to: to ?? [], guest: guest)
         case .acceptFile(let file, let folder):
             return FileReply(
                 file: try await files.accept(file, into: folder.map(FilePath.init(percentEncoded:)))
             )
         case .declineFile(let file): return FileReply(file: try await files.decline(file))
         case .removeFile(let file): return FileReply(file: try await files.remove(file))
-        case .listFiles:
+        case .listFiles(let ids):
             _ = try await requireRoom()
-            return await files.list()
+            return await files.list(ids: ids.map(Set.init))
         case .getValue(let key, let session, let local):
             guard let value = try await readValues(session, local)[key] else { throw noValue(key) }
             return ValueInfo(key, value)

@@ -4,6 +4,7 @@ import MeshCrypto
 import MeshEngine
 import MeshFaults
 import MeshNet
+import MeshStore
 import MeshTransport
 import MeshWire
 
@@ -27,7 +28,8 @@ extension ControlServer {
                 uptime: (SystemClock.now() - started).components.seconds,
                 isLoopback: node.configuration.reach == .loopback,
                 interfaces: node.configuration.interfaces?.sorted(),
-                bufferBytes: node.bufferBytes
+                bufferBytes: node.bufferBytes,
+                downloadFolder: files.policy.folder.percentEncoded
             ),
             room: room(status, directory),
             sessions: sessions(),
@@ -44,7 +46,8 @@ extension ControlServer {
                 status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
             },
             admitsAnyKey: node.admitsAnyKey ? true : nil,
-            leftRoom: leftRoom
+            leftRoom: leftRoom,
+            offers: files.waitingOffers()
         )
     }
 

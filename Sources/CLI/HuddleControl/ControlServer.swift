@@ -32,6 +32,8 @@ package actor ControlServer {
     let onDown: @Sendable () -> Void
     /// Called for each notice from a member.
     let onNotice: @Sendable (NoticeInfo) -> Void
+    /// Called after a change with the offers that have arrived, and all that await a decision.
+    private let onOffers: @Sendable (_ arrived: [OfferSummary], _ waiting: [OfferSummary]) -> Void
     /// Writes a line to the node's log.
     let log: @Sendable (String) -> Void
     /// The program's version, as `status` reports it.
@@ -49,6 +51,7 @@ package actor ControlServer {
         accept: AcceptPolicy,
         log: @escaping @Sendable (String) -> Void = { _ in },
         onNotice: @escaping @Sendable (NoticeInfo) -> Void,
+        onOffers: @escaping @Sendable ([OfferSummary], [OfferSummary]) -> Void = { _, _ in },
         onDown: @escaping @Sendable () -> Void
     ) throws(ControlFailure) {
         self.node = node
@@ -57,7 +60,7 @@ package actor ControlServer {
         names = NameService(node: node, log: log)
         files = FileService(node: node, names: names, policy: accept, log: log)
         (self.version, self.log) = (version, log)
-        self.onNotice = onNotice
+        (self.onNotice, self.onOffers) = (onNotice, onOffers)
         self.onDown = onDown
         started = SystemClock.now()
         do {
@@ -89,6 +92,9 @@ package actor ControlServer {
             while (try? await Task.sleep(for: .seconds(1))) != nil {
                 await server.names.tick()
                 await server.announceClosedInvites()
+                if let (arrived, waiting) = await server.files.takeArrivals() {
+                    server.onOffers(arrived, waiting)
+                }
             }
         }
     }
@@ -138,6 +144,7 @@ package actor ControlServer {
         registration = nil
         listener.close()
         names.assumeIsolated { $0.save() }
+        files.assumeIsolated { $0.flush() }
         for task in watches.values { task.cancel() }
         watches = [:]
         for id in connections.keys { close(id) }

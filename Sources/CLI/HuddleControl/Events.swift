@@ -35,6 +35,8 @@ package struct ChatEvent: Codable, Sendable {
     package var fingerprint: String?
     /// `from` with the start of the fingerprint, if another member has the same name.
     package var label: String?
+    /// Present if the member is a program that another member runs.
+    package var isProgram: Bool?
 }
 
 /// The end of an invitation: the guest's `name`, or the `reason` why it became invalid.

@@ -5,6 +5,8 @@ import MeshWire
 package struct GuestList: Sendable {
     package static let limit: Int = 32
     package static let nameBytes: Int = 64
+    /// Follows the host's name in that of the node that acts for its guests.
+    package static let gatewaySuffix: String = "-web"
 
     private let latest: Latest
 
@@ -41,9 +43,14 @@ package struct GuestList: Sendable {
         }
     }
 
-    /// Always names the node, so that a guest cannot pose as a member.
-    static func label(_ guest: String, via node: String) -> String {
-        "\(SafeText.clean(guest, toBytes: nameBytes)) (via \(node))"
+    /// Always marks the guest and names the host, so that a guest cannot pose as a member.
+    package static func label(_ guest: String, via node: String) -> String {
+        "\(SafeText.clean(guest, toBytes: nameBytes)) (guest of \(host(of: node)))"
+    }
+
+    /// The person behind a node's name.
+    package static func host(of node: String) -> String {
+        node.hasSuffix(gatewaySuffix) ? String(node.dropLast(gatewaySuffix.count)) : node
     }
 
     private static func decode(_ value: [UInt8]?) -> [String] {
@@ -60,7 +67,7 @@ package struct ChatLine: Sendable {
     package static let payloadLimit: Int = GuestList.nameBytes + 1 + 8192
 
     package let text: String
-    private let guest: String?
+    let guest: String?
 
     init(text: String, guest: String?) {
         (self.text, self.guest) = (

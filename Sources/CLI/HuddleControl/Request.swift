@@ -30,11 +30,11 @@ package enum Request: Codable, Sendable {
     /// `guest` names the browser guest who wrote the text.
     case sendChat(text: String, guest: String? = nil)
     /// Paths are absolute and percent-encoded.
-    case sendFile(path: String, to: [String]? = nil)
+    case sendFile(path: String, to: [String]? = nil, guest: String? = nil)
     case acceptFile(file: String, folder: String? = nil)
     case declineFile(file: String)
     case removeFile(file: String)
-    case listFiles
+    case listFiles(ids: [String]? = nil)
     case getValue(key: String, session: String? = nil, local: Bool? = nil)
     case listValues(session: String?, local: Bool?)
     case importValues(

@@ -17,6 +17,8 @@ package struct Status: Codable, Sendable {
         package var interfaces: [String]?
         /// The smallest socket buffer that the kernel granted.
         package var bufferBytes: Int?
+        /// Where received files go, percent-encoded.
+        package var downloadFolder: String?
     }
 
     /// Outside a room, only `phase` and either `name` or `reason` are present.
@@ -61,6 +63,12 @@ package struct Status: Codable, Sendable {
         package var guests: [String]?
     }
 
+    package struct Offers: Codable, Sendable {
+        package let count: Int
+        /// At most three.
+        package let newest: [OfferSummary]
+    }
+
     package struct Mismatch: Codable, Sendable {
         package let address: String
         package let protocolVersion: Int
@@ -88,6 +96,8 @@ package struct Status: Codable, Sendable {
     package var admitsAnyKey: Bool?
     /// The `id` of the last room that this process has left on request.
     package var leftRoom: String?
+    /// The files that wait for this user to accept or decline them.
+    package var offers: Offers?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {

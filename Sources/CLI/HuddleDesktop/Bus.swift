@@ -12,7 +12,7 @@ enum BusValue: Equatable {
     case double(Double)
     /// A descriptor that its receiver must close.
     case descriptor(Int32)
-    case noStrings
+    case strings([String])
     case dictionary([String: BusValue])
 
     fileprivate var signature: String {
@@ -25,7 +25,7 @@ enum BusValue: Equatable {
         case .cookie: "u"
         case .double: "d"
         case .descriptor: "h"
-        case .noStrings: "as"
+        case .strings: "as"
         case .dictionary: "a{sv}"
         }
     }
@@ -46,6 +46,8 @@ final class Bus {
     /// Gets method calls, signals and new values of properties, by name.
     var receive: (String, [BusValue]) -> Void = { _, _ in }
     var property: (String) -> BusValue? = { _ in nil }
+    /// Anybody can send a signal to one connection; only broadcasts are matched by their sender.
+    var acceptsDirectedSignals: Bool = false
 
     private var bus: OpaquePointer?
     private let handlers: UnsafeMutablePointer<huddle_handlers> = .allocate(capacity: 1)
@@ -59,13 +61,13 @@ final class Bus {
         unsafe handlers.pointee.context = Unmanaged.passUnretained(self).toOpaque()
         unsafe handlers.pointee.receive = { context, name, message in
             guard let context = unsafe context, let name = unsafe name else { return }
-            // Anybody can send a signal to one connection; only broadcasts are matched by their sender.
+            let owner: Bus = unsafe Unmanaged<Bus>.fromOpaque(context).takeUnretainedValue()
             guard
-                unsafe sd_bus_message_is_signal(message, nil, nil) <= 0
+                unsafe owner.acceptsDirectedSignals
+                    || sd_bus_message_is_signal(message, nil, nil) <= 0
                     || sd_bus_message_get_destination(message) == nil
             else { return }
-            unsafe Unmanaged<Bus>.fromOpaque(context).takeUnretainedValue()
-                .receive(String(cString: name), Bus.read(message))
+            unsafe owner.receive(String(cString: name), Bus.read(message))
         }
         unsafe handlers.pointee.get = { context, name, reply in
             guard let context = unsafe context, let name = unsafe name,
@@ -155,7 +157,8 @@ final class Bus {
         case .int32(let number), .descriptor(let number): basic(number)
         case .cookie(let number): basic(number)
         case .double(let number): basic(number)
-        case .noStrings: container("a", "s") {}
+        case .strings(let texts):
+            container("a", "s") { for text in texts { unsafe append(.string(text), to: message) } }
         case .dictionary(let entries):
             container("a", "{sv}") {
                 for (key, entry) in entries {
@@ -168,10 +171,19 @@ final class Bus {
         }
     }
 
-    /// Reads the leading values of basic types.
+    /// Reads the leading values of basic types, and arrays of strings.
     private static func read(_ message: OpaquePointer?) -> [BusValue] {
         var (values, type): ([BusValue], CChar) = ([], 0)
         while unsafe sd_bus_message_peek_type(message, &type, nil) > 0 {
+            if type == CChar(UInt8(ascii: "a")) {
+                guard unsafe sd_bus_message_enter_container(message, type, "s") > 0 else { break }
+                let texts: [String] = unsafe read(message).compactMap {
+                    if case .string(let text) = $0 { text } else { nil }
+                }
+                unsafe sd_bus_message_exit_container(message)
+                values.append(.strings(texts))
+                continue
+            }
             // Huddle runs on little-endian machines, so a word holds each type in its low bits.
             var word: UInt64 = 0
             guard unsafe sd_bus_message_read_basic(message, type, &word) > 0 else { break }
@@ -181,9 +193,10 @@ final class Bus {
             case "u": values.append(.cookie(UInt32(word)))
             case "d": values.append(.double(Double(bitPattern: word)))
             case "h": values.append(.descriptor(fcntl(Int32(word), F_DUPFD_CLOEXEC, 3)))
-            case "o":
+            case "o", "s":
                 guard let text = unsafe UnsafePointer<CChar>(bitPattern: UInt(word)) else { break }
-                values.append(.path(unsafe String(cString: text)))
+                let string: String = unsafe String(cString: text)
+                values.append(type == CChar(UInt8(ascii: "o")) ? .path(string) : .string(string))
             default: break
             }
         }

@@ -48,8 +48,8 @@ package struct MediaStatus: Sendable {
         if duration > 0 { metadata["mpris:length"] = .integer(duration / 1000) }
         return [
             "Identity": .string("Huddle"), "CanQuit": .boolean(true), "CanRaise": .boolean(false),
-            "HasTrackList": .boolean(false), "SupportedUriSchemes": .noStrings,
-            "SupportedMimeTypes": .noStrings, "CanControl": .boolean(true),
+            "HasTrackList": .boolean(false), "SupportedUriSchemes": .strings([]),
+            "SupportedMimeTypes": .strings([]), "CanControl": .boolean(true),
             "PlaybackStatus": .string(track == nil ? "Stopped" : isPlaying ? "Playing" : "Paused"),
             "Rate": .double(Double(rate) / 1e6), "Volume": .double(volume / 100),
             "MinimumRate": .double(Double(rates.lowerBound) / 1e6),

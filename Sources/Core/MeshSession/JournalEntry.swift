@@ -77,11 +77,13 @@ package struct JournalRecord: Hashable, Sendable {
     }
 
     /// The type of an entry whose metadata are the keys of the only nodes that may have it.
+    ///
+    /// Parameters may follow.
     package static let addressedType: String = "application/x-huddle-addressed"
 
     /// The only nodes that may have the bytes, the author's among them; empty for all participants.
     package var recipients: [NodeID] {
-        guard entry.type == Self.addressedType else { return [] }
+        guard entry.type.utf8.starts(with: Self.addressedType.utf8) else { return [] }
         return [node]
             + stride(from: 0, to: entry.metadata.count, by: 32).compactMap {
                 NodeID(entry.metadata[$0...].prefix(32))

@@ -65,7 +65,7 @@ struct SwarmBench {
         let begin: Instant = SystemClock.now()
         try nodes[0].ask(.sendFile(path: file), within: .seconds(60))
         let busy: Double = try tailLatency(of: pinger) { () throws(Failure) in
-            let peers: [FileInfo.Recipient] = try nodes[0].ask(.listFiles).decode(FileList.self)
+            let peers: [FileInfo.Recipient] = try nodes[0].ask(.listFiles()).decode(FileList.self)
                 .files.flatMap(\.recipients)
             guard SystemClock.now() - begin < plain * 30,
                 !peers.contains(where: { $0.state == .failed })

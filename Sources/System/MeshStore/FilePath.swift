@@ -67,9 +67,9 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
 
     // MARK: System calls
 
-    private var cString: [CChar] { bytes.map(CChar.init(truncatingIfNeeded:)) + [0] }
+    var cString: [CChar] { bytes.map(CChar.init(truncatingIfNeeded:)) + [0] }
 
-    private func check(_ call: String, _ result: Int32) throws(FileError) {
+    func check(_ call: String, _ result: Int32) throws(FileError) {
         if result < 0 { throw FileError(call: call, code: errno, path: description) }
     }
 
@@ -113,10 +113,11 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
     /// Never follows a link in the last component, and never waits for a pipe.
     private func open(_ flags: Int32) throws(FileError) -> FileDescriptor {
         let all: Int32 = flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK
-        let number: Int32 = unsafe Glibc.open(cString, all, 0o666)
+        let number: Int32 = unsafe Glibc.open(cString, all, 0o600)
         return try FileDescriptor("open", description, number < 0 ? -errno : number)
     }
 
+    /// A file that this creates is private.
     func openForWriting(isNew: Bool) throws(FileError) -> FileDescriptor {
         try open(O_RDWR | O_CREAT | (isNew ? O_EXCL : 0))
     }
@@ -134,16 +135,31 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
         if unsafe mkdir(cString, 0o777) < 0, errno != EEXIST { try check("mkdir", -1) }
     }
 
-    /// Renames this file or directory; returns `false` if the new name is taken.
-    func move(to new: FilePath) throws(FileError) -> Bool {
-        let result: Int32 = unsafe linux_rename(
-            FileCalls.workingDirectory,
-            cString,
-            new.cString,
-            false
-        )
-        if result != -EEXIST { try checked("rename", new.description, result) }
-        return result != -EEXIST
+    /// Creates a private directory, which must not exist.
+    func createDirectory() throws(FileError) { try check("mkdir", unsafe mkdir(cString, 0o700)) }
+
+    func createLink(to target: FilePath) throws(FileError) {
+        try check("symlink", unsafe symlink(target.cString, cString))
+    }
+
+    /// What this symbolic link points to, or `nil` if it is none.
+    func linkTarget() -> FilePath? {
+        var buffer: [CChar] = Array(repeating: 0, count: Int(PATH_MAX))
+        guard unsafe readlink(cString, &buffer, buffer.count - 1) > 0 else { return nil }
+        return FilePath(buffer.map(UInt8.init(truncatingIfNeeded:)))
+    }
+
+    /// Renames this file or directory within its folder to a free variant of `name`, durably.
+    package func rename(toUnused name: FileName, limit: Int = 255) throws(FileError) -> FilePath {
+        let placed: FilePath = try name.place(limit: limit) { name throws(FileError) in
+            let (here, new): (Int32, FilePath) = (FileCalls.workingDirectory, parent / name)
+            try checked("rename", "\(new)", unsafe linux_rename(here, cString, new.cString, false))
+        }
+        // Some file systems cannot sync a folder, and the file has its name either way.
+        if let folder = try? (parent / FilePath(".")).open(O_RDONLY) {
+            _ = linux_sync(folder.number)
+        }
+        return parent / placed
     }
 
     /// Deletes what it can of this file or tree.

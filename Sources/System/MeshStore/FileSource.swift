@@ -1,4 +1,5 @@
 package import MeshContent
+import MeshWire
 
 /// A file, or a folder behind its manifest, served from where it is.
 package struct FileSource: ChunkStorage {
@@ -10,74 +11,111 @@ package struct FileSource: ChunkStorage {
     package let shape: ContentShape
     /// The number of files in a folder; `nil` for a single file.
     package let fileCount: Int?
-    /// The links and special files in a folder, which are left out.
+    /// The special files in a folder and the links that lead out of it, which are left out.
     package private(set) var skipped: [FilePath] = []
+    /// Why other entries of a folder are left out.
+    package private(set) var unreadable: [FileError] = []
+    /// Those of the file or of the folder itself, when it was listed.
+    package private(set) var attributes: FileAttributes?
     package var isMutable: Bool { true }
 
     private let root: FilePath
     private let header: [UInt8]
     private let parts: [Part]
-    /// The latest modification time among the files, in seconds.
-    private var modified: Int64 = 0
 
     /// Lists what is at `path`, which must be free of links.
-    package init(_ path: FilePath) throws(ContentSourceError) {
-        var (manifest, skipped, modified): (Manifest, [FilePath], Int64) = (Manifest(), [], 0)
-        var size: UInt64?
-        func list(_ folder: FilePath?) throws(FileError) {
-            for name in try (folder.map { path / $0 } ?? path).names()
-            where manifest.entries.count <= Manifest.entryLimit {
-                let child: FilePath = folder.map { $0 / name } ?? name
-                switch try (path / child).kind() {
-                case .file(let size, let seconds):
-                    manifest.entries.append(Manifest.Entry(path: child, size: size))
-                    modified = max(modified, seconds)
-                case .directory:
-                    manifest.entries.append(Manifest.Entry(path: child, size: nil))
-                    try list(child)
-                case .other: skipped.append(child)
-                }
-            }
-        }
+    ///
+    /// With `isPlain`, a folder has the bytes that it had in an offer of format 2.
+    package init(_ path: FilePath, isPlain: Bool = false) throws(ContentSourceError) {
+        let (kind, attributes, listing): (FilePath.Kind, FileAttributes, FolderListing?)
         do throws(FileError) {
-            if case .file(let count, let seconds) = try path.kind() {
-                (size, modified) = (count, seconds)
+            (kind, attributes) = (try path.kind(), try FileAttributes(of: path))
+            if case .file = kind {
+                listing = nil
             } else {
-                try list(nil)
+                listing = try FolderListing(path, isPlain: isPlain)
             }
         } catch {
             throw .system(error)
         }
-        try self.init(path, size: size, manifest: manifest)
-        (self.skipped, self.modified) = (skipped, modified)
+        if case .file(let size, _) = kind {
+            self.init(path, shape: try Self.shape(size))
+        } else {
+            try self.init(path, manifest: listing?.manifest ?? Manifest(), locations: [:])
+        }
+        (skipped, unreadable) = (listing?.skipped ?? [], listing?.unreadable ?? [])
+        self.attributes = attributes
     }
 
-    /// `size` is that of a single file, or `nil` for a folder.
-    init(_ path: FilePath, size: UInt64?, manifest: Manifest) throws(ContentSourceError) {
-        (root, header) = (path, size == nil ? manifest.encoded : [])
+    /// Restores a folder from its ``index``.
+    package init(_ path: FilePath, index: [UInt8]) throws(ContentSourceError) {
+        var reader: ByteReader = ByteReader(index.raw)
+        var locations: [FilePath: FilePath] = [:]
+        let manifest: Manifest
+        do throws(WireError) {
+            let header: [UInt8] = try reader.readBlob(limit: Manifest.byteLimit)
+            manifest = try Manifest(decoding: Array(header.dropFirst(4)))
+            for entry in manifest.entries where entry.size != nil {
+                locations[entry.path] = FilePath(try reader.readBlob(limit: Manifest.pathLimit))
+            }
+        } catch {
+            throw .badManifest
+        }
+        try self.init(path, manifest: manifest, locations: locations)
+    }
+
+    /// A single file.
+    init(_ path: FilePath, shape: ContentShape) {
+        (root, header, self.shape, fileCount) = (path, [], shape, nil)
+        parts = [Part(path: path, range: 0..<shape.size)]
+    }
+
+    /// A folder; `locations` has the entries that have other paths on this disk.
+    init(
+        _ path: FilePath,
+        manifest: Manifest,
+        locations: [FilePath: FilePath]
+    ) throws(ContentSourceError) {
+        (root, header) = (path, manifest.encoded)
         guard header.count <= Manifest.byteLimit, manifest.entries.count <= Manifest.entryLimit
         else {
             throw .tooManyFiles(limit: Manifest.entryLimit)
         }
-        var end: UInt64 = size ?? UInt64(header.count)
-        var parts: [Part] = size.map { [Part(path: path, range: 0..<$0)] } ?? []
+        var (end, parts): (UInt64, [Part]) = (UInt64(header.count), [])
         for entry in manifest.entries {
             guard let size = entry.size else { continue }
-            parts.append(Part(path: path / entry.path, range: end..<end + size))
+            let location: FilePath = locations[entry.path] ?? entry.path
+            parts.append(Part(path: path / location, range: end..<end + size))
             end += size
         }
-        guard let shape = ContentShape(size: end) else {
-            throw .tooLarge(size: end, limit: ContentLimits.sizeMaximum)
-        }
-        (self.shape, self.parts, fileCount) = (shape, parts, size == nil ? parts.count : nil)
+        (shape, self.parts, fileCount) = (try Self.shape(end), parts, parts.count)
     }
 
-    /// Whether the names, sizes and latest modification time are still as they were listed.
-    package var isUnchanged: Bool {
-        (try? FileSource(root)).map {
-            ($0.header, $0.shape, $0.modified) == (header, shape, modified)
+    private static func shape(_ size: UInt64) throws(ContentSourceError) -> ContentShape {
+        guard let shape = ContentShape(size: size) else {
+            throw .tooLarge(size: size, limit: ContentLimits.sizeMaximum)
         }
-            ?? false
+        return shape
+    }
+
+    /// A folder's manifest and the paths of its files on this disk; `nil` for a single file.
+    ///
+    /// Listing a copy again would give other bytes, because disks change names, modes and times.
+    package var index: [UInt8]? {
+        guard fileCount != nil else { return nil }
+        var writer: ByteWriter = ByteWriter()
+        writer.writeBlob(header)
+        for part in parts {
+            writer.writeBlob(Array(part.path.bytes.dropFirst(root.bytes.count + 1)))
+        }
+        return writer.bytes
+    }
+
+    /// Whether the names, sizes and attributes are still as they were listed.
+    package var isUnchanged: Bool {
+        guard let current = try? FileSource(root) else { return false }
+        return (current.header, current.shape) == (header, shape)
+            && (fileCount != nil || current.attributes == attributes)
     }
 
     package func read(chunk: Int) throws(FileError) -> [UInt8]? {

@@ -6,6 +6,15 @@ import MeshWire
 ///
 /// It keeps no index of its chunks. After a crash, hashing the file shows which are there.
 package final class PartialFile: ChunkStorage {
+    /// A download that has got its name.
+    package struct Delivery: Sendable {
+        package let path: FilePath
+        /// Serves it to others.
+        package let source: FileSource
+        /// What this disk could not store as it was sent, in words for the user.
+        package let notes: [String]
+    }
+
     package let shape: ContentShape
     package var isMutable: Bool { false }
     private let path: FilePath
@@ -15,6 +24,10 @@ package final class PartialFile: ChunkStorage {
         let folder: FilePath = path.parent
         try folder.createDirectories()
         (self.shape, self.path) = (shape, path)
+        // An interrupted delivery may have made it read-only.
+        if case .file(_, let seconds)? = try? path.kind() {
+            FileAttributes(mode: 0o600, seconds: seconds).apply(to: path, isFolder: false)
+        }
         file = try path.openForWriting(isNew: false)
         let free: UInt64 = ContentFile.freeBytes(at: folder.description)
         if free > 0, free + UInt64(try file.status().byte_count) < shape.size {
@@ -31,48 +44,45 @@ package final class PartialFile: ChunkStorage {
         return nil
     }
 
-    /// Gives the complete download a name that is not taken, and returns it as a source for others.
+    /// Gives the complete download its attributes, and a name that is not taken.
     @concurrent
     package func deliver(
         as name: String,
-        isFolder: Bool
-    ) async throws(ContentSourceError) -> (path: FilePath, source: FileSource) {
-        let manifest: Manifest = isFolder ? try readManifest() : Manifest()
+        isFolder: Bool,
+        attributes: FileAttributes? = nil
+    ) async throws(ContentSourceError) -> Delivery {
+        let manifest: Manifest? = isFolder ? try readManifest() : nil
         let staged: FilePath = isFolder ? FilePath(path.bytes + ".d".utf8) : path
-        let target: FilePath
+        let wanted: FileName = FileName(untrusted: name, isFolder: isFolder)
+        var writer: FolderWriter = FolderWriter(into: staged)
+        let (target, isPrivacyKept): (FilePath, Bool)
         do throws(FileError) {
             try checked("ftruncate", file.path, linux_truncate(file.number, Int64(shape.size)))
-            if isFolder { try unpack(manifest, into: staged) }
+            if let manifest {
+                staged.remove()
+                try writer.write(manifest, from: file)
+            }
+            isPrivacyKept = (attributes ?? .new(isFolder: isFolder))
+                .apply(to: staged, isFolder: isFolder)
             try checked("fsync", file.path, (isFolder ? linux_sync_all : linux_sync)(file.number))
-            target = try move(staged, toUnused: Self.safeName(name), isFolder: isFolder)
+            target = try staged.rename(toUnused: wanted)
         } catch {
             if isFolder { staged.remove() }
             throw .system(error)
         }
         if isFolder { path.remove() }
-        return (
-            target, try FileSource(target, size: isFolder ? nil : shape.size, manifest: manifest)
-        )
-    }
-
-    /// A name from a peer as one visible path component.
-    private static func safeName(_ name: String) -> FilePath {
-        let bytes: [UInt8] = name.utf8.map { $0 == 0x2f || $0 < 0x20 || $0 == 0x7f ? 0x5f : $0 }
-        return FilePath(([0x2e, 0x2d, nil].contains(bytes.first) ? [0x5f] : []) + bytes)
-    }
-
-    private func move(
-        _ staged: FilePath,
-        toUnused name: FilePath,
-        isFolder: Bool
-    ) throws(FileError) -> FilePath {
-        let (stem, suffix): ([UInt8], [UInt8]) = isFolder ? (name.bytes, []) : name.nameParts
-        var (target, copy): (FilePath, Int) = (path.parent / name, 1)
-        while try !staged.move(to: target) {
-            copy += 1
-            target = path.parent / FilePath(stem + " (\(copy))".utf8 + suffix)
+        var notes: [String] = writer.notes
+        if !isPrivacyKept { notes.insert("this disk cannot keep '\(target.name)' private", at: 0) }
+        if target.name != FilePath(name) {
+            notes.insert("'\(name)' is named '\(target.name)' here", at: 0)
         }
-        return target
+        let source: FileSource =
+            if let manifest {
+                try FileSource(target, manifest: manifest, locations: writer.locations)
+            } else {
+                FileSource(target, shape: shape)
+            }
+        return Delivery(path: target, source: source, notes: notes)
     }
 
     private func readManifest() throws(ContentSourceError) -> Manifest {
@@ -84,27 +94,5 @@ package final class PartialFile: ChunkStorage {
                 == shape.size, manifest.encoded.count == length + 4
         else { throw .badManifest }
         return manifest
-    }
-
-    /// The folder is new and gets no links, so no path in it can lead elsewhere.
-    private func unpack(_ manifest: Manifest, into folder: FilePath) throws(FileError) {
-        folder.remove()
-        try folder.createDirectories()
-        var offset: Int64 = Int64(manifest.encoded.count)
-        for entry in manifest.entries {
-            guard let size = entry.size.map(Int64.init) else {
-                try (folder / entry.path).createDirectories()
-                continue
-            }
-            let output: FileDescriptor = try (folder / entry.path).openForWriting(isNew: true)
-            for done in stride(from: 0, to: size, by: 1 << 20) {
-                let bytes: [UInt8] = try file.read(
-                    Int(min(size - done, 1 << 20)),
-                    at: offset + done
-                )
-                try output.write(bytes.raw)
-            }
-            offset += size
-        }
     }
 }

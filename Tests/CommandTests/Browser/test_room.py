@@ -15,13 +15,13 @@ class RoomTests(Case):
         chat = ada.start("chat")
         link = ada.web().links["guestURL"]
         guest = Browser(self.world, link, MARKUP)
-        chat.event("from", f"{MARKUP} (via ada-web)".__eq__)
+        chat.event("from", f"{MARKUP} (guest of ada)".__eq__)
         self.assertIn(MARKUP, ada.run("status"))
 
         guest.element("#message").send_keys("<b>hello</b>\n")
         self.assertEqual(chat.event("text")["text"], "<b>hello</b>")
         ada.run("chat", "<script>hi</script>")
-        guest.sees("chat", f"{MARKUP} (via ada-web) <b>hello</b>\nada <script>hi</script>")
+        guest.sees("chat", f"{MARKUP} (guest of ada) <b>hello</b>\nada <script>hi</script>")
         self.assertEqual(guest.evaluate("document.querySelectorAll('img, script').length"), 2)
 
         photo = self.world.folder / "<é> 100%.bin"
@@ -86,7 +86,7 @@ class RoomTests(Case):
         owner.element("#message").send_keys("back again\n")
         guest.sees("chat", "ada back again")
         guest.element("#message").send_keys("so am I\n")
-        owner.sees("chat", "Bo (via ada-web) so am I")
+        owner.sees("chat", "Bo (guest of ada) so am I")
 
         owner.element("#access li button").click()
         guest.sees("banner", "revoked")

@@ -9,8 +9,17 @@ package import MeshWire
 ///
 /// Unlike ``Journal``, it copies no source and fetches nothing unasked.
 package struct FileSharing: Sendable {
+    /// The standing session of `huddle send`.
+    package static let sessionName: String = "files"
     /// The most recipients that one file can name.
     package static let recipientLimit: Int = SessionLimits.attachmentMetadataBytes / 32
+    /// The most offers of one node, and of a room.
+    package static let offerLimit: (own: Int, all: Int) = (
+        SessionLimits.journalEntriesOfNode, SessionLimits.journalEntries
+    )
+    /// The most bytes of an offer's name.
+    package static let nameBytes: Int = SessionLimits.attachmentNameBytes
+    private static let fileType: String = "application/x-huddle-file"
 
     package let session: Session
     private var node: Node { session.node }
@@ -34,10 +43,12 @@ package struct FileSharing: Sendable {
     }
 
     /// Hashes a source and serves it from where it is.
+    ///
+    /// Without a `type`, the offer carries the source's attributes. One with recipients has no `metadata`.
     package func offer(
         _ source: FileSource,
         name: String,
-        type: String = "",
+        type: String? = nil,
         metadata: [UInt8] = [],
         to recipients: [NodeID] = [],
         progress: @Sendable (UInt64) -> Void
@@ -45,15 +56,16 @@ package struct FileSharing: Sendable {
         let audience: [NodeID] = recipients.isEmpty ? [] : [node.id] + recipients
         let (content, tree) = try await source.hash(audience: audience, progress: progress)
         guard source.isUnchanged else { throw ContentSourceError.changedWhileReading }
-        var name: String = name
-        while name.utf8.count > SessionLimits.attachmentNameBytes { name.removeFirst() }
+        let name: FileName = FileName(FilePath(name), isFolder: source.fileCount != nil)
+        let parameters: String = source.attributes?.parameters ?? ""
         let entry: JournalEntry = JournalEntry(
             id: .zero,
             kind: source.fileCount == nil ? .file : .bundle,
             size: source.shape.size,
             root: content,
-            name: name,
-            type: recipients.isEmpty ? type : JournalRecord.addressedType,
+            name: name.fitted(to: Self.nameBytes).description,
+            type: recipients.isEmpty
+                ? type ?? Self.fileType + parameters : JournalRecord.addressedType + parameters,
             files: UInt32(source.fileCount ?? 1),
             metadata: recipients.isEmpty ? metadata : recipients.sorted().flatMap(\.bytes)
         )
@@ -74,7 +86,24 @@ package struct FileSharing: Sendable {
         return try await operations.submit(entry, on: node)
     }
 
-    /// Fetches an attachment into a folder, and serves it from there; returns its path.
+    /// Makes the offers again that ended with their session while this node was stopped.
+    package func restoreOffers(where isWanted: (Attachment) -> Bool) async {
+        let lost: [JournalRecord] = await node.withHub(of: session.key) { _, node in
+            node.formerOffers.take()?
+                .lost(by: node.state(of: session.key), in: session.key.membership) ?? []
+        }
+        for record in lost where isWanted(Attachment(record, of: session.id)) {
+            _ = try? await operations.submit(record.entry, on: node)
+        }
+    }
+
+    /// Removes an offer, and waits long enough for the next removal to be within the leader's limit.
+    package func withdraw(_ attachment: Attachment) async throws(JournalError) {
+        try await operations.submitRemoval(of: attachment.id, on: node)
+        await node.sleep(for: .seconds(1) / CommandType.removalPace.perSecond)
+    }
+
+    /// Fetches an attachment into a folder, and serves it from there.
     ///
     /// It continues an earlier download, and waits for as long as nobody has the missing chunks.
     package func download(
@@ -82,7 +111,7 @@ package struct FileSharing: Sendable {
         into folder: FilePath,
         mayRetry: Bool = true,
         progress: @escaping @Sendable (TransferProgress) -> Void
-    ) async throws -> FilePath {
+    ) async throws -> PartialFile.Delivery {
         let file: PartialFile = try PartialFile(
             at: partPath(of: attachment, in: folder),
             shape: shape(attachment)
@@ -111,17 +140,18 @@ package struct FileSharing: Sendable {
             guard mayRetry else { throw ContentSourceError.changedWhileReading }
             return try await download(attachment, into: folder, mayRetry: false, progress: progress)
         }
-        let (path, source) = try await file.deliver(
+        let delivery: PartialFile.Delivery = try await file.deliver(
             as: attachment.name,
-            isFolder: attachment.fileCount != nil
+            isFolder: attachment.fileCount != nil,
+            attributes: FileAttributes(mediaType: attachment.type)
         )
         await node.withHub(of: session.key) { _, node in
             guard node.contents.external[attachment.content] as? PartialFile === file else {
                 return
             }
-            node.contents.external[attachment.content] = source
+            node.contents.external[attachment.content] = delivery.source
         }
-        return path
+        return delivery
     }
 
     /// Where a download is until it is complete; nodes that share a folder have different ones.
@@ -180,6 +210,11 @@ package struct FileSharing: Sendable {
     /// Why this node has stopped fetching or serving an attachment, if its storage failed.
     package func failure(of attachment: Attachment) async -> ContentSourceError? {
         await node.withHub(of: session.key) { _, node in node.contents.errors[attachment.content] }
+    }
+
+    /// The same for all contents.
+    package var failures: [ContentID: ContentSourceError] {
+        get async { await node.withHub(of: session.key) { _, node in node.contents.errors } }
     }
 
     private func shape(_ attachment: Attachment) throws(JournalError) -> ContentShape {

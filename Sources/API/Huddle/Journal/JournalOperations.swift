@@ -87,6 +87,13 @@ struct JournalOperations: Sendable {
 
     func remove(_ attachment: AttachmentID, on node: isolated Node) async throws(JournalError) {
         try await awaitRateLimit(on: node)
+        try await submitRemoval(of: attachment, on: node)
+    }
+
+    func submitRemoval(
+        of attachment: AttachmentID,
+        on node: isolated Node
+    ) async throws(JournalError) {
         do {
             _ = try await node.submit(
                 .removeAttachment(attachment),

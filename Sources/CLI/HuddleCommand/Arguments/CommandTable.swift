@@ -149,7 +149,12 @@ let commandTable: [CommandSpecification] = [
                 "receive files: none, ask (default) or all",
                 choices: ["none", "ask", "all"]
             ),
-            .value("--accept-dir", "DIR", "where received files go (default: ~/Downloads/Huddle)"),
+            .value(
+                "--accept-dir",
+                "DIR",
+                "where received files go (default: Huddle in your download folder)"
+            ),
+            .flag("--no-notify", "raise no desktop notifications for offers and invitations"),
             .flag("--detach", "run in the background; return when the node is ready"),
             .flag("--ephemeral", "keep the room's values in memory only"),
             .flag("--no-room", "start without a room and wait for 'huddle join'"),
@@ -352,12 +357,17 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "The node serves the files from where they are, and receivers serve each other. The "
                 + "command waits until every member has received or declined them; after Ctrl-C, they stay "
-                + "on offer. It exits with 1 if a transfer fails, and with 4 if a recipient is unreachable."
+                + "on offer. It exits with 1 if a transfer fails, and with 4 if a recipient is unreachable. "
+                + "'-' sends the standard input."
         ],
-        examples: ["huddle send photos/ notes.txt", "huddle send film.mkv --to bob"],
-        operandCount: 1...250,
+        examples: [
+            "huddle send photos/ notes.txt", "huddle send film.mkv --to bob",
+            "tar -c src | huddle send - --name src.tar",
+        ],
+        operandCount: 1...Int.max,
         options: [
             .value("--to", "NAME", "send only to this member", repeatable: true),
+            .value("--name", "NAME", "the file name for '-' (default: stdin)"),
             .flag("--no-wait", "return once the files are on offer"),
             jsonOption,
         ],
@@ -365,17 +375,25 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "files",
-        operands: "[list|get|accept|decline|rm] [ID [DIR]]",
+        operands: "[list|get|accept|decline|rm] [ID...]",
         summary: "list, receive, decline or withdraw files",
         discussion: [
-            "'get ID [DIR]' receives a file and shows the progress; 'accept ID [DIR]' does so in the "
-                + "background. 'decline ID' refuses or cancels it, and 'rm ID' withdraws it from the room "
-                + "for everyone. A file's name can stand for its ID. Existing files are never overwritten."
+            "'get' receives files and shows the progress; 'accept' does so in the background. "
+                + "'decline' refuses or cancels them, and 'rm' withdraws them from the room for "
+                + "everyone. A name stands for its newest offer. Existing files are never overwritten.",
+            "'get ID DIR' is short for 'get ID --into DIR', unless DIR is no existing folder and "
+                + "names an offer or has the first one's extension.",
         ],
-        examples: ["huddle files list", "huddle files get notes.txt ."],
-        operandCount: 0...3,
+        examples: [
+            "huddle files list", "huddle files get a.jpg b.jpg", "huddle files get --all --into .",
+        ],
+        operandCount: 0...Int.max,
         verbs: ["list", "get", "accept", "decline", "rm"],
-        options: [jsonOption],
+        options: [
+            .flag("--all", "all offers that are not received or declined; for 'rm', all your own"),
+            .value("--into", "DIR", "save the files in this folder"),
+            jsonOption,
+        ],
         body: FilesCommand.run
     ),
     CommandSpecification(

@@ -7,11 +7,10 @@ extension FilePath {
 
     /// The absolute paths that arguments name, with the bytes that decoding them as UTF-8 has replaced.
     static func arguments(_ words: [String]) -> [FilePath] {
-        var raw: [FilePath] = rawArguments().map { FilePath($0) }
+        var raw: [[UInt8]: [FilePath]] = Dictionary(
+            grouping: rawArguments().reversed().map { FilePath($0) }
+        ) { Array($0.description.utf8) }
         let here: FilePath = (try? FilePath(".").resolved()) ?? FilePath(".")
-        return words.map { word in
-            let index: Int? = raw.firstIndex { $0.description.utf8.elementsEqual(word.utf8) }
-            return here / (index.map { raw.remove(at: $0) } ?? FilePath(word))
-        }
+        return words.map { here / (raw[Array($0.utf8)]?.popLast() ?? FilePath($0)) }
     }
 }

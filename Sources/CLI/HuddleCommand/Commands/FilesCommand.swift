@@ -7,63 +7,113 @@ import MeshStore
 enum FilesCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let (verb, words): (String, [String]) = (
-            invocation.operands.first ?? "list", Array(invocation.operands.dropFirst())
-        )
-        let counts: ClosedRange<Int> =
-            verb == "list" ? 0...0 : verb == "get" || verb == "accept" ? 1...2 : 1...1
-        guard counts.contains(words.count) else {
-            let forms: [String] = [
-                "no arguments", "an ID or name", "an ID or name, and optionally a folder",
-            ]
-            throw .usage("'files \(verb)' takes \(forms[counts.upperBound])", command: "files")
+        let verb: String = invocation.operands.first ?? "list"
+        let words: [String] = Array(invocation.operands.dropFirst())
+        try check(verb, words, invocation)
+        guard verb != "list" else { return try invocation.run(.listFiles(), table) }
+        let client: ControlClient = try invocation.connect()
+        let (names, folder): ([String], String?) = try select(verb, words, invocation, client)
+        var batch: FileBatch = FileBatch(client) { !$0.state.isOpen }
+        var failures: [Failure] = []
+        for name in names {
+            let request: Request =
+                switch verb {
+                case "decline": .declineFile(file: name)
+                case "rm": .removeFile(file: name)
+                default: .acceptFile(file: name, folder: folder)
+                }
+            do throws(Failure) {
+                let reply: FileReply = try client.ask(request, within: .seconds(600)).decode()
+                verb == "get" ? try batch.add(reply.file) : show(reply.file, verb, invocation)
+            } catch {
+                failures.append(error)
+            }
         }
-        let folder: String? = words.dropFirst().first.map { FilePath(argument: $0).percentEncoded }
-        switch verb {
-        case "list": return try invocation.run(.listFiles, table)
-        case "get": return try get(.acceptFile(file: words[0], folder: folder), invocation)
-        case "accept":
-            return try invocation.run(.acceptFile(file: words[0], folder: folder)) {
-                (reply: FileReply) in
-                let file: FileInfo = reply.file
-                return file.state == .complete
-                    ? "already received as \(file.path.shown)"
-                    : "receiving \(file.name.printable) into \(file.path.shown); 'huddle files list' shows the progress"
+        for file in try batch.wait(progress) {
+            guard file.state != .complete else {
+                show(file, verb, invocation)
+                continue
             }
-        case "decline":
-            return try invocation.run(.declineFile(file: words[0])) { (reply: FileReply) in
-                "declined \(reply.file.name.printable)"
-            }
-        default:
-            return try invocation.run(.removeFile(file: words[0])) { (reply: FileReply) in
-                "withdrew \(reply.file.name.printable) from the room; complete copies stay where they are"
-            }
+            let reason: String = "cannot receive \(file.name): \(file.failure ?? "it was declined")"
+            failures.append(
+                Failure("file", reason, hint: "run 'huddle files get \(file.id)' to continue")
+            )
+        }
+        for failure in failures.dropLast() { Terminal.log("huddle: \(failure.message.printable)") }
+        if let failure = failures.last { throw failure }
+        if names.isEmpty, !invocation.wantsJSON { Terminal.print("there are no such offers") }
+        return ExitCode.success
+    }
+
+    private static func check(
+        _ verb: String,
+        _ words: [String],
+        _ invocation: Invocation
+    ) throws(Failure) {
+        let isAll: Bool = invocation.has("--all")
+        if invocation.has("--into"), verb != "get", verb != "accept" {
+            throw .usage("--into applies only to 'get' and 'accept'", command: "files")
+        }
+        if verb == "list" ? isAll || !words.isEmpty : isAll != words.isEmpty {
+            let form: String = verb == "list" ? "no arguments" : "either IDs or names, or --all"
+            throw .usage("'files \(verb)' takes \(form)", command: "files")
         }
     }
 
-    private static func get(_ request: Request, _ invocation: Invocation) throws(Failure) -> Int32 {
-        let client: ControlClient = try invocation.connect()
-        let id: String = try client.ask(request, within: .seconds(600)).decode(FileReply.self).file
-            .id
-        let file: FileInfo = try client.awaitFiles([id]) { files in
-            guard files[0].state.isOpen else { return nil }
-            return (
-                files[0].bytesDone,
-                files[0].state == .waiting ? "waiting for a member that has it" : nil
-            )
-        }[0]
-        guard file.state == .complete else {
-            throw Failure(
-                "file",
-                "cannot receive \(file.name): \(file.failure ?? "it was declined")",
-                hint: "run 'huddle files get \(id)' to continue"
-            )
+    /// Returns the offers that the command line names, and the percent-encoded folder for them.
+    private static func select(
+        _ verb: String,
+        _ words: [String],
+        _ invocation: Invocation,
+        _ client: ControlClient
+    ) throws(Failure) -> (names: [String], folder: String?) {
+        let into: String? = invocation.value("--into").map { FilePath(argument: $0).percentEncoded }
+        let mayEndInFolder: Bool =
+            words.count == 2 && into == nil && !["rm", "decline"].contains(verb)
+        guard mayEndInFolder || words.isEmpty else { return (words, into) }
+        let listed: [FileInfo] = try client.ask(.listFiles()).decode(FileList.self).files
+        guard mayEndInFolder else {
+            let wanted: [FileInfo] = listed.filter {
+                verb == "rm" ? $0.isLocal : !$0.isLocal && ($0.state.isOpen || $0.state == .failed)
+            }
+            return (wanted.map(\.id), into)
         }
-        Terminal.print(
-            invocation.wantsJSON
-                ? JSON(encoding: ["file": file]).description : "saved \(file.path.shown)"
+        let folder: FilePath = FilePath(argument: words[1])
+        let isFolder: Bool =
+            if case .directory? = try? folder.resolved().kind() { true } else { false }
+        let first: String = listed.first { $0.id == words[0] }?.name ?? words[0]
+        let suffixes: [[UInt8]] = [first, words[1]].map {
+            FileName(FilePath($0), isFolder: false).suffix
+        }
+        // A word with the extension of the first is a mistyped name rather than a new folder.
+        let isOffer: Bool =
+            listed.contains { $0.id == words[1] || $0.name == words[1] }
+            || !words[1].contains("/") && !suffixes[0].isEmpty && suffixes[0] == suffixes[1]
+        return isOffer && !isFolder ? (words, nil) : ([words[0]], folder.percentEncoded)
+    }
+
+    private static func progress(of files: [FileInfo]) -> FileBatch.Progress {
+        (
+            files.reduce(0) { $0 + $1.bytesDone },
+            files.contains { $0.state == .waiting } ? "waiting for a member that has it" : nil
         )
-        return ExitCode.success
+    }
+
+    private static func show(_ file: FileInfo, _ verb: String, _ invocation: Invocation) {
+        let name: String = file.name.printable
+        let text: String =
+            switch verb {
+            case "get": "saved \(file.path.shown)"
+            case "decline": "declined \(name)"
+            case "rm": "withdrew \(name) from the room; complete copies stay where they are"
+            case _ where file.state == .complete: "already received as \(file.path.shown)"
+            default:
+                "receiving \(name) into \(file.path.shown); 'huddle files list' shows the progress"
+            }
+        Terminal.print(invocation.wantsJSON ? JSON(encoding: ["file": file]).description : text)
+        for note in verb == "get" ? file.notes ?? [] : [] {
+            Terminal.log("huddle: \(note.printable)")
+        }
     }
 
     private static func table(_ list: FileList) -> String {
@@ -103,36 +153,5 @@ extension FileState {
 extension FileInfo {
     var size: String {
         shown(bytes: bytes) + (files.map { " in \($0) file\($0 == 1 ? "" : "s")" } ?? "")
-    }
-}
-
-extension ControlClient {
-    typealias FileProgress = (done: UInt64, note: String?)
-
-    /// Shows the progress of files until `progress` returns `nil`, and returns them.
-    func awaitFiles(
-        _ ids: [String],
-        progress: ([FileInfo]) -> FileProgress?
-    ) throws(Failure) -> [FileInfo] {
-        var line: TransferMeter = TransferMeter()
-        defer { line.clear() }
-        var lastListed: ContinuousClock.Instant = .now
-        while true {
-            let listed: [FileInfo] = try ask(.listFiles).decode(FileList.self).files
-            let files: [FileInfo] = ids.compactMap { id in listed.first { $0.id == id } }
-            if files.count == ids.count {
-                guard let (done, note) = progress(files) else { return files }
-                let label: String = files.count == 1 ? files[0].name : "\(files.count) items"
-                line.show(label, done: done, of: files.reduce(0) { $0 + $1.bytes }, note: note)
-                lastListed = .now
-            }
-            guard lastListed.duration(to: .now) < .seconds(2) else {
-                throw Failure(
-                    "noFile",
-                    "the file was withdrawn, its source has changed, or this node is in another room"
-                )
-            }
-            _ = try nextEvent(within: .milliseconds(100))
-        }
     }
 }

@@ -7,45 +7,97 @@ import MeshStore
 enum SendCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let paths: [FilePath] = FilePath.arguments(invocation.operands)
+        let paths: [FilePath?] = try sources(invocation)
+        let client: ControlClient = try invocation.connect()
+        var batch: FileBatch = FileBatch(client) { file in
+            !file.recipients.contains { file.state != .failed && $0.isReachable && $0.state.isOpen }
+        }
+        var code: Int32 = ExitCode.success
         for path in paths {
+            let input: PipedInput? =
+                path == nil ? try PipedInput(named: invocation.value("--name") ?? "stdin") : nil
+            guard let path = path ?? input?.path else { continue }
+            do {
+                let file: FileInfo = try offer(path, invocation, client, after: &batch)
+                if !introduce(file, isQuiet: invocation.wantsJSON) { code = max(code, 1) }
+                try batch.add(file)
+            } catch {
+                input?.discard()
+                // One file that cannot be read does not keep the others from being sent.
+                guard paths.count > 1, error.code == "file", error.details == nil else {
+                    throw error
+                }
+                Terminal.log("huddle: \(error.message.printable)")
+                code = max(code, error.exit)
+            }
+        }
+        let waits: Bool = !invocation.has("--no-wait")
+        let files: [FileInfo] = waits ? try batch.wait(progress) : try batch.refresh()
+        if invocation.wantsJSON {
+            for file in files { Terminal.print(JSON(encoding: ["file": file]).description) }
+        }
+        guard waits else { return code }
+        return files.map { report($0, isQuiet: invocation.wantsJSON) }.reduce(code, max)
+    }
+
+    /// The paths to send, all of which exist; `nil` stands for standard input.
+    private static func sources(_ invocation: Invocation) throws(Failure) -> [FilePath?] {
+        let pipes: Int = invocation.operands.count { $0 == "-" }
+        guard pipes <= 1 else { throw .usage("'-' can be given only once", command: "send") }
+        guard pipes == 1 || !invocation.has("--name") else {
+            throw .usage("--name applies only to '-', the standard input", command: "send")
+        }
+        let paths: [FilePath?] = zip(invocation.operands, FilePath.arguments(invocation.operands))
+            .map { $0 == "-" ? nil : $1 }
+        for case let path? in paths {
             do { _ = try path.resolved() } catch {
                 throw Failure("file", "\(path): \(systemMessage(error.code))", exit: ExitCode.usage)
             }
         }
-        let client: ControlClient = try invocation.connect()
-        var ids: [String] = []
-        for path in paths {
-            let file: FileInfo = try offer(path, to: invocation.all("--to"), through: client)
-            for name in file.skipped ?? [] {
-                Terminal.log("huddle: skipped \(name.printable): it is a link or a special file")
+        return paths
+    }
+
+    /// Offers a file; at the limit of offers, it waits while earlier ones can still finish.
+    private static func offer(
+        _ path: FilePath,
+        _ invocation: Invocation,
+        _ client: ControlClient,
+        after batch: inout FileBatch
+    ) throws(Failure) -> FileInfo {
+        var meter: TransferMeter = TransferMeter()
+        defer { meter.clear() }
+        var idleRounds: Int = 0
+        while true {
+            do {
+                return try offer(path, to: invocation.all("--to"), client, &meter)
+            } catch {
+                guard error.details?["offerLimit"] != .none else { throw error }
+                _ = try batch.refresh()
+                let own: [FileInfo] = try client.ask(.listFiles()).decode(FileList.self).files
+                    .filter(\.isLocal)
+                let open: [FileInfo.Recipient] = own.flatMap(\.recipients).filter {
+                    $0.isReachable && $0.state.isOpen
+                        && ($0.state == .receiving || !invocation.has("--no-wait"))
+                }
+                idleRounds = open.isEmpty ? idleRounds + 1 : 0
+                guard idleRounds < 3 else { throw error }
+                let status: FileBatch.Progress = progress(of: own)
+                let total: UInt64 = own.reduce(0) { $0 + $1.bytes }
+                meter.show("\(own.count) items", done: status.done, of: total, note: status.note)
+                _ = try client.nextEvent(within: .milliseconds(500))
             }
-            if !invocation.wantsJSON {
-                Terminal.print(
-                    "offered \(Style.bold(file.name.printable)) (\(file.size)) as \(file.id)"
-                )
-            }
-            ids.append(file.id)
         }
-        let waits: Bool = !invocation.has("--no-wait")
-        let files: [FileInfo] = try client.awaitFiles(ids) { waits ? progress(of: $0) : nil }
-        if invocation.wantsJSON {
-            for file in files { Terminal.print(JSON(encoding: ["file": file]).description) }
-        }
-        guard waits else { return ExitCode.success }
-        return files.map { report($0, isQuiet: invocation.wantsJSON) }.max() ?? ExitCode.success
     }
 
     private static func offer(
         _ path: FilePath,
         to names: [String],
-        through client: ControlClient
+        _ client: ControlClient,
+        _ meter: inout TransferMeter
     ) throws(Failure) -> FileInfo {
         let request: ControlClient.Pending = try client.send(
             .sendFile(path: path.percentEncoded, to: names)
         )
-        var line: TransferMeter = TransferMeter()
-        defer { line.clear() }
         while true {
             do {
                 return try client.answer(to: request, within: .milliseconds(200)).decode(
@@ -54,18 +106,35 @@ enum SendCommand {
             } catch {
                 guard error.code == "timeOut" else { throw error }
             }
-            let list: FileList = try client.ask(.listFiles).decode()
+            let list: FileList = try client.ask(.listFiles(ids: [])).decode()
             guard let hashing = list.hashing[path.percentEncoded] else { continue }
-            line.show("reading \(path.name)", done: hashing.bytesDone, of: hashing.bytes)
+            meter.show("reading \(path.name)", done: hashing.bytesDone, of: hashing.bytes)
         }
     }
 
+    /// Prints a new offer, and returns whether all of it could be read.
+    private static func introduce(_ file: FileInfo, isQuiet: Bool) -> Bool {
+        for name in file.skipped ?? [] {
+            Terminal.log(
+                "huddle: skipped \(name.printable): it is a special file, or a link that leads out of the folder"
+            )
+        }
+        for reason in file.unreadable ?? [] {
+            Terminal.log("huddle: skipped an unreadable entry: \(reason.printable)")
+        }
+        if !isQuiet {
+            Terminal.print(
+                "offered \(Style.bold(file.name.printable)) (\(file.size)) as \(file.id)"
+            )
+        }
+        return file.unreadable == nil
+    }
+
     /// Follows the slowest recipient of each file.
-    private static func progress(of files: [FileInfo]) -> ControlClient.FileProgress? {
+    private static func progress(of files: [FileInfo]) -> FileBatch.Progress {
         let open: [[FileInfo.Recipient]] = files.map { file in
             file.recipients.filter { file.state != .failed && $0.isReachable && $0.state.isOpen }
         }
-        guard !open.joined().isEmpty else { return nil }
         let undecided: Set<String> = Set(open.joined().filter { $0.state == .offered }.map(\.name))
         let done: [UInt64] = zip(files, open).map { file, peers in
             let active: [FileInfo.Recipient] = peers.filter { $0.state != .offered }
@@ -101,7 +170,8 @@ enum SendCommand {
                 )
                 code = max(code, ExitCode.failure)
             case .offered, .receiving, .waiting:
-                Terminal.log("huddle: \(who) is unreachable; \(name) stays on offer")
+                let fate: String = file.isWithdrawn == true ? "was withdrawn" : "stays on offer"
+                Terminal.log("huddle: \(who) is unreachable; \(name) \(fate)")
                 code = ExitCode.unreachable
             }
         }

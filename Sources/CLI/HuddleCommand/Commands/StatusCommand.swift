@@ -59,7 +59,8 @@ enum StatusCommand {
         let members = all.filter { $0.isPresent }
         let away = all.filter { !$0.isPresent }
         var head = "\(label("room"))\(Style.bold(room.name.shown))  "
-        head += "\(members.count) \(members.count == 1 ? "member" : "members")  "
+        let people: [Person] = Person.all(among: members)
+        head += "\(people.count) \(people.count == 1 ? "member" : "members")  "
         head += "view \(room.epoch ?? "none")"
         if let isPrimary = room.isPrimary {
             head += "  "
@@ -77,11 +78,9 @@ enum StatusCommand {
             head += "; if all members were down at once, run 'huddle adopt'"
         }
         lines.append(head)
-        for member in members where !members.contains(where: { $0.fingerprint == member.owner }) {
-            lines.append("        " + line(member))
-            lines += members.filter { $0.owner == member.fingerprint }.map {
-                "          " + line($0)
-            }
+        for person in people {
+            lines.append("        " + line(person.member))
+            lines += person.programs.map { "          " + line($0) }
         }
         lines += absences(away)
         for session in status.sessions {
@@ -91,10 +90,15 @@ enum StatusCommand {
                 with: "",
                 maxReplacements: 1
             )
-            let names = session.participants.map {
-                ($0.label ?? $0.name).printable + ($0.isPresent ? "" : " (away)")
-            }.joined(separator: ", ")
+            let names: String = session.names(among: people).joined(separator: ", ").printable
             lines.append("\(label("session"))\(activity)  \(names)")
+        }
+        if let offers = status.offers {
+            let names: [String] = offers.newest.map { "\($0.name) from \($0.from)" }
+            lines.append(
+                "\(label("offers"))\(OfferSummary.list(names, of: offers.count).printable); "
+                    + "run 'huddle files get --all'"
+            )
         }
         if !status.invites.isEmpty {
             let slots = status.invites.joined(separator: ", ")

@@ -47,6 +47,7 @@ enum UpCommand {
         )
         NodeLog.attach(to: &configuration) { Terminal.log($0.printable) }
         configuration.releasesUnreadChannels = true
+        configuration.remembersOffers = places.hasTransfers
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
@@ -67,7 +68,7 @@ enum UpCommand {
     private static func acceptPolicy(_ invocation: Invocation) throws(Failure) -> AcceptPolicy {
         let folder: FilePath =
             invocation.value("--accept-dir").map { FilePath(argument: $0) }
-            ?? FilePath(argument: (environment("HOME") ?? ".") + "/Downloads/Huddle")
+            ?? DownloadFolder.standard
         if case .file? = try? folder.kind() {
             throw .usage("--accept-dir: \(folder) is a file, not a folder", command: "up")
         }
@@ -119,13 +120,19 @@ enum UpCommand {
             if let address = try invocation.address("--metrics") {
                 metrics = try MetricsServer(address, controlSocket: path)
             }
+            let alerts: DesktopAlerts? =
+                invocation.has("--no-notify") ? nil : DesktopAlerts(socket: path)
             server = try ControlServer(
                 node: node,
                 path: path,
                 version: Usage.version,
                 accept: try acceptPolicy(invocation),
                 log: { Terminal.log($0.printable) },
-                onNotice: NoticesCommand.log,
+                onNotice: {
+                    NoticesCommand.log($0)
+                    alerts?.show($0)
+                },
+                onOffers: { alerts?.show(arrived: $0, waiting: $1) },
                 onDown: { ending.end(ExitCode.success) }
             )
             try await server.start()

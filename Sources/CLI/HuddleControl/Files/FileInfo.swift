@@ -51,8 +51,44 @@ package struct FileInfo: Codable, Sendable {
     package var encodedPath: String?
     /// The others' progress, on the sender.
     package var recipients: [Recipient] = []
-    /// The links and special files that were left out; only in the response to `files.send`.
+    /// The outward links and special files that were left out; only in the response to `files.send`.
     package var skipped: [String]?
+    /// Why other entries were left out; only in that response.
+    package var unreadable: [String]?
+    /// What this node's disk could not store as it was sent.
+    package var notes: [String]?
+    /// Present if the offer has ended; only in a list that was requested by IDs.
+    package var isWithdrawn: Bool?
+}
+
+extension FileInfo {
+    init(
+        _ offer: Offer,
+        from sender: (name: String, label: String?),
+        isLocal: Bool,
+        progress: ProgressReports.Entry,
+        record: TransferRecords.Record?
+    ) {
+        (id, name, bytes) = (offer.id, offer.name, offer.attachment.size)
+        (files, self.isLocal) = (offer.attachment.fileCount, isLocal)
+        (from, label) = (sender.name, sender.label)
+        (state, bytesDone) = (progress.state, progress.bytes)
+        path = record?.path.map { FilePath(percentEncoded: $0).description }
+        (failure, notes) = (record?.failure, record?.notes)
+        if path.map({ FilePath($0).percentEncoded }) != record?.path { encodedPath = record?.path }
+    }
+}
+
+/// An offer as a notification or `status` names it.
+package struct OfferSummary: Codable, Sendable {
+    package let id: String
+    package let name: String
+    package let from: String
+
+    /// Joins the last three of `count` names.
+    package static func list(_ names: [String], of count: Int) -> String {
+        names.suffix(3).joined(separator: ", ") + (count > 3 ? " and \(count - 3) more" : "")
+    }
 }
 
 /// The response to a request about one file.

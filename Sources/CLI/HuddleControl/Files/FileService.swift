@@ -1,8 +1,6 @@
 import Foundation
 import Huddle
 import MeshContent
-import MeshCrypto
-import MeshEngine
 import MeshNet
 import MeshStore
 import MeshWire
@@ -11,26 +9,29 @@ import MeshWire
 actor FileService {
     private typealias Record = TransferRecords.Record
 
-    private static let sessionName: String = "files"
-    /// As many transfers as fit into one report.
-    private static let reportLimit: Int = 320
+    private static let sessionName: String = FileSharing.sessionName
 
     private let node: Node
     private nonisolated let loop: EventLoop
     private let names: NameService
-    private let policy: AcceptPolicy
+    nonisolated let policy: AcceptPolicy
     private let log: @Sendable (String) -> Void
     private var records: TransferRecords
     private var joining: Task<FileSharing, any Error>?
+    private var joined: FileSharing?
     /// Until when a send waits for the other members to join.
     private var joinDeadline: Instant = .zero
-    private var attachments: [Attachment] = []
+    private var offers: OfferList = OfferList()
+    private var reports: ProgressReports = ProgressReports()
+    private var queue: DownloadQueue = DownloadQueue()
     private var downloads: [String: Task<Void, Never>] = [:]
-    /// The contents that are being fetched; two transfers of one content take turns.
-    private var fetching: Set<ContentID> = []
-    private var progress: [String: TransferProgress] = [:]
-    private var hashing: [String: FileList.Hashing] = [:]
-    private var reports: [NodeID: TransferReport] = [:]
+    private let maker: OfferMaker = OfferMaker()
+    /// Whether this node's progress may differ from its report.
+    private var isReportDue: Bool = false
+    /// The offers that the user has not been alerted to.
+    private var arrivals: [Offer] = []
+    /// How many offers were waiting at the last alert.
+    private var alertedCount: Int = 0
 
     nonisolated var unownedExecutor: UnownedSerialExecutor {
         unsafe loop.asUnownedSerialExecutor()
@@ -44,18 +45,23 @@ actor FileService {
     ) {
         (self.node, loop, self.policy, self.log) = (node, node.loop, policy, log)
         self.names = names
-        records = TransferRecords(folder: node.configuration.places.state)
+        records = TransferRecords(in: node.configuration.places)
     }
 
     // MARK: The session
 
     /// Joins the room's file session whenever there is one, until the task is cancelled.
     func run() async {
-        for await _ in await node.updates() where joining == nil {
-            for session in await node.room?.sessions ?? []
-            where await node.activity(of: session.id) == "huddle.\(Self.sessionName)" {
-                _ = try? await sharing()
-            }
+        let updates: MailboxSequence<RoomUpdate> = await node.updates()
+        await joinIfStarted()
+        for await _ in updates where joining == nil { await joinIfStarted() }
+    }
+
+    private func joinIfStarted() async {
+        if await node.room != nil, await node.formerOffers != nil { _ = try? await sharing() }
+        for session in await node.room?.sessions ?? []
+        where await node.activity(of: session.id) == "huddle.\(Self.sessionName)" {
+            _ = try? await sharing()
         }
     }
 
@@ -66,7 +72,7 @@ actor FileService {
                 do {
                     guard let room = await node.room else { throw HuddleError.noRoom }
                     let sharing: FileSharing = try await FileSharing(Self.sessionName, in: room)
-                    joinDeadline = SystemClock.now() + .seconds(2)
+                    (joined, joinDeadline) = (sharing, SystemClock.now() + .seconds(2))
                     Task { await follow(sharing) }
                     return sharing
                 } catch {
@@ -79,116 +85,238 @@ actor FileService {
     }
 
     private func follow(_ sharing: FileSharing) async {
-        let reporter: Task<Void, Never> = Task { await exchangeReports(sharing) }
-        for await list in await sharing.attachments() {
-            let known: Set<String> = Set(attachments.map(\.key))
-            let listed: Set<String> = Set(list.map(\.key))
-            attachments = list
-            for id in known.subtracting(listed) + records.expired(keeping: listed) {
-                downloads[id]?.cancel()
-                save(nil, for: id)
+        let tasks: [Task<Void, Never>] =
+            [
+                Task { await report(sharing) }, Task { await prune(sharing) },
+                Task { await restore(sharing) },
+            ]
+            + (0..<ProgressReports.pageCount).map { page in
+                Task { await receiveReports(page: page, sharing) }
             }
-            for new in list where !known.contains(new.key) { await handle(new, sharing) }
+        for await list in await sharing.attachments() {
+            let people: RecipientList = await recipientList()
+            let revoked: Set<NodeID> = await node.revokedKeys
+            let (added, removed): ([Offer], [Offer]) = offers.update(list)
+            for offer in removed { forget(offer, people) }
+            for offer in added where !revoked.contains(offer.sender) {
+                take(offer, people, sharing)
+            }
+            if removed.isEmpty { records.expire(keeping: offers.current) }
+            isReportDue = true
         }
-        reporter.cancel()
-        for download in downloads.values { download.cancel() }
-        (joining, attachments, reports) = (nil, [], [:])
+        for task in tasks + downloads.values { task.cancel() }
+        for offer in offers.update([]).removed { queue.cancel(offer) }
+        (joining, joined, reports) = (nil, nil, ProgressReports())
+        flush()
         // A member that was out of reach for too long has to join again.
         if await node.room != nil { _ = try? await self.sharing() }
     }
 
-    private func handle(_ file: Attachment, _ sharing: FileSharing) async {
-        let record: Record? = records[file.key]
-        let path: FilePath? = record?.path.map(FilePath.init(percentEncoded:))
-        switch (record?.state, path) {
-        case (nil, _) where file.sender != node.id:
-            let directory: MemberDirectory = await names.directory()
-            let sender: String =
-                directory.label(of: file.sender, in: .recipients) ?? directory.name(of: file.sender)
-            let advice: String =
-                policy.mode == .ask ? "; run 'huddle files accept \(file.label)'" : ""
-            log("\(sender) sent \(file.name) (\(file.size) bytes)\(advice)")
-            if policy.mode == .all { download(file, into: policy.folder, sharing) }
-            if policy.mode == .none { save(Record(state: .declined), for: file.key) }
-        case (.receiving?, let folder?): download(file, into: folder, sharing)
-        case (.complete?, let path?):
+    /// Makes this node's recent offers again if their session has ended while no member was running.
+    private func restore(_ sharing: FileSharing) async {
+        await sharing.restoreOffers { [records] in
+            records[Offer($0)].map { $0.state == .complete && !$0.isOld } == true
+        }
+    }
+
+    private func take(_ offer: Offer, _ people: RecipientList, _ sharing: FileSharing) {
+        switch records[offer]?.state {
+        case nil where offer.sender == node.id: break
+        case nil where people.directory.person(of: offer.sender) == node.id && offer.guest != nil:
+            // This machine's web page has saved the upload already.
+            let name: FileName = FileName(untrusted: offer.name, isFolder: false)
+            let path: FilePath = policy.folder / name.fitted()
             Task {
-                do {
-                    try await sharing.serve(file, from: Self.list(path))
-                } catch {
-                    if file.sender == node.id { fail(file, error) }
+                let isSaved: Bool = (try? await serve(offer, from: path, sharing)) != nil
+                guard offers.current.contains(where: { $0.key == offer.key }) else { return }
+                guard isSaved else { return announce(offer, people) }
+                save(Record(state: .complete, path: path.percentEncoded), for: offer)
+            }
+        case nil: announce(offer, people)
+        case .receiving?: enqueue(offer)
+        case .complete?:
+            guard let path = records[offer]?.path.map(FilePath.init(percentEncoded:)) else { break }
+            Task {
+                do { try await serve(offer, from: path, sharing) } catch {
+                    if offer.sender == node.id { fail(offer, error) }
                 }
             }
         default: break
         }
     }
 
+    private func announce(_ offer: Offer, _ people: RecipientList) {
+        guard records[offer] == nil else { return }
+        let sender: String = people.summary(of: offer).from
+        let advice: String = policy.mode == .ask ? "; run 'huddle files accept \(offer.id)'" : ""
+        log(
+            "\(sender) sent \(offer.name) (\(offer.attachment.size) bytes)\(advice)"
+        )
+        if policy.mode == .all { download(offer, into: policy.folder) }
+        if policy.mode == .none { return save(Record(state: .declined), for: offer) }
+        arrivals.append(offer)
+    }
+
+    private func forget(_ offer: Offer, _ people: RecipientList) {
+        var outcome: FileInfo = describe(offer, people)
+        outcome.isWithdrawn = true
+        if outcome.isLocal
+            ? isFinished(offer, people, ignoringAbsent: true) : outcome.state == .complete
+        {
+            offers.remember(outcome)
+        }
+        queue.cancel(offer)
+        downloads[offer.key]?.cancel()
+        reports.forget(offer)
+        save(nil, for: offer)
+    }
+
+    // MARK: Periodic work
+
+    private func receiveReports(page: Int, _ sharing: FileSharing) async {
+        for await change in await sharing.session.latest("progress-\(page)").changes() {
+            let peer: NodeID = change.participant.node
+            reports.receive(change.value ?? [], page: page, from: peer, listed: offers.current)
+        }
+    }
+
     /// Tells the senders how far this node is, and notices sources that have changed.
-    private func exchangeReports(_ sharing: FileSharing) async {
-        let board: Latest = sharing.session.latest("progress")
-        var last: [UInt8] = []
-        while (try? await Task.sleep(for: .milliseconds(attachments.isEmpty ? 500 : 100))) != nil {
-            var own: TransferReport = TransferReport()
-            for file in attachments.suffix(Self.reportLimit) where file.sender != node.id {
-                own.entries[file.label] = state(of: file)
+    private func report(_ sharing: FileSharing) async {
+        while (try? await Task.sleep(for: .milliseconds(offers.current.isEmpty ? 250 : 100))) != nil
+        {
+            startDownloads()
+            flush()
+            for (content, error) in await sharing.failures {
+                for offer in offers.current
+                where offer.attachment.content == content && offer.sender == node.id
+                    && records[offer]?.state == .complete
+                {
+                    fail(offer, error)
+                }
             }
             // A program fetches files for others, so no sender waits for it.
-            if !node.configuration.isEphemeral, own.encoded != last,
-                (try? await board.set(own.encoded)) != nil
-            {
-                last = own.encoded
+            guard !node.configuration.isEphemeral, exchange(&isReportDue, with: false) else {
+                continue
             }
-            for (peer, bytes) in await board.all {
-                reports[peer.node] = TransferReport(decoding: bytes)
-            }
-            for file in attachments
-            where file.sender == node.id && records[file.key]?.state == .complete {
-                if let error = await sharing.failure(of: file) { fail(file, error) }
+            let incoming: [Offer] = offers.current.filter { $0.sender != node.id }
+            for (page, bytes) in reports.changedPages(incoming.map { ($0, state(of: $0)) }) {
+                do {
+                    try await sharing.session.latest("progress-\(page)").set(bytes)
+                    reports.didPublish(bytes, page: page)
+                } catch {
+                    isReportDue = true
+                }
             }
         }
     }
 
+    /// Withdraws the offers of removed members, and old finished ones once three quarters of a limit are used.
+    private func prune(_ sharing: FileSharing) async {
+        while !Task.isCancelled {
+            if let offer = await expendableOffer(),
+                (try? await sharing.withdraw(offer.attachment)) != nil
+            {
+                continue
+            }
+            try? await Task.sleep(for: .milliseconds(250))
+        }
+    }
+
+    private func expendableOffer() async -> Offer? {
+        let revoked: Set<NodeID> = await node.revokedKeys
+        if let offer = offers.current.first(where: { revoked.contains($0.sender) }) { return offer }
+        let own: [Offer] = offers.current.filter { $0.sender == node.id }
+        let limit: (own: Int, all: Int) = FileSharing.offerLimit
+        for (list, limit) in [(own, limit.own), (offers.current, limit.all)]
+        where list.count > limit * 3 / 4 {
+            let people: RecipientList = await recipientList()
+            if let offer = list.first(where: { isFinished($0, people, ignoringAbsent: false) }) {
+                return offer
+            }
+            guard list.count >= limit * 15 / 16 else { continue }
+            if let offer = list.first(where: { isFinished($0, people, ignoringAbsent: true) }) {
+                return offer
+            }
+        }
+        return nil
+    }
+
+    private func isFinished(_ offer: Offer, _ people: RecipientList, ignoringAbsent: Bool) -> Bool {
+        var entries: [NodeID: ProgressReports.Entry] = reports.entries(for: offer)
+        if !node.configuration.isEphemeral { entries[node.id] = state(of: offer) }
+        return people.isFinished(offer, reports: entries, ignoringAbsent: ignoringAbsent)
+    }
+
+    /// Returns the offers that have arrived and all that await a decision, if either has changed.
+    func takeArrivals() async -> (arrived: [OfferSummary], waiting: [OfferSummary])? {
+        let (new, waiting): ([Offer], [Offer]) = (exchange(&arrivals, with: []), undecided)
+        guard exchange(&alertedCount, with: waiting.count) != waiting.count || !new.isEmpty else {
+            return nil
+        }
+        return await (summarize(new), summarize(waiting))
+    }
+
+    /// The offers that await a decision, if there are any.
+    func waitingOffers() async -> Status.Offers? {
+        let waiting: [Offer] = undecided
+        guard !waiting.isEmpty else { return nil }
+        return await Status.Offers(count: waiting.count, newest: summarize(waiting.suffix(3)))
+    }
+
+    private var undecided: [Offer] {
+        offers.current.filter { $0.sender != node.id && records[$0] == nil }
+    }
+
+    private func summarize(_ list: [Offer]) async -> [OfferSummary] {
+        guard !list.isEmpty else { return [] }
+        let people: RecipientList = await recipientList()
+        return list.map(people.summary)
+    }
+
     // MARK: Requests
 
-    func send(_ path: FilePath, to recipients: [NodeID]) async throws -> FileInfo {
+    func send(_ path: FilePath, to recipients: [NodeID], guest: String?) async throws -> FileInfo {
         guard recipients.count <= FileSharing.recipientLimit else {
             throw ControlFailure.request(
                 "a file has at most \(FileSharing.recipientLimit) recipients"
             )
         }
-        let (sharing, key): (FileSharing, String) = (try await sharing(), path.percentEncoded)
-        defer { hashing[key] = nil }
+        let sharing: FileSharing = try await sharing()
+        let made: (offer: Offer, source: FileSource, path: FilePath)
         do {
-            let real: FilePath = try path.resolved()
-            if case .other = try real.kind() {
-                throw ControlFailure(
-                    "file",
-                    "cannot send \(path.name): it is not a file or a folder",
-                    exit: 2
-                )
+            try await awaitQuota()
+            made = try await maker.offer(path, to: recipients, guest: guest, in: sharing)
+        } catch {
+            throw OfferMaker.failure(error, sending: path)
+        }
+        var record: Record = completed(made.path, made.source)
+        if path.parent.parent == node.configuration.places.outgoing {
+            record.part = path.parent.percentEncoded
+        }
+        save(record, for: made.offer)
+        flush()
+        // The members join the session of the room's first file by themselves.
+        while SystemClock.now() < joinDeadline, await isAwaitingMembers(sharing.session) {
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        var info: FileInfo = await describe(made.offer, recipientList())
+        info.skipped = made.source.skipped.map(\.description)
+        if !made.source.unreadable.isEmpty {
+            info.unreadable = made.source.unreadable.map(\.description)
+        }
+        return info
+    }
+
+    /// Waits while a finished offer is about to make room, and fails before a file is hashed in vain.
+    private func awaitQuota() async throws {
+        let (limit, deadline): (Int, Instant) = (
+            FileSharing.offerLimit.own, SystemClock.now() + .seconds(5)
+        )
+        while offers.current.count(where: { $0.sender == node.id }) >= limit {
+            guard SystemClock.now() < deadline, await expendableOffer() != nil else {
+                throw JournalError.quotaExceeded(used: limit, limit: limit)
             }
-            let source: FileSource = try await Self.list(real)
-            hashing[key] = FileList.Hashing(bytes: source.shape.size, bytesDone: 0)
-            let name: FilePath = path.name.bytes.allSatisfy { $0 == 0x2e } ? real.name : path.name
-            let file: Attachment = try await sharing.offer(source, name: "\(name)", to: recipients)
-            { done in
-                Task { await self.noteHashed(done, of: key) }
-            }
-            save(Record(state: .complete, path: real.percentEncoded), for: file.key)
-            // The members join the session of the room's first file by themselves.
-            while SystemClock.now() < joinDeadline, await isAwaitingMembers(sharing.session) {
-                try await Task.sleep(for: .milliseconds(20))
-            }
-            var info: FileInfo = await describe(file)
-            info.skipped = source.skipped.map(\.description)
-            return info
-        } catch let error where !(error is ControlFailure) {
-            let isInput: Bool = error is FileError || error is ContentSourceError
-            throw ControlFailure(
-                "file",
-                "cannot send \(path.name): \(error)",
-                exit: isInput ? 2 : 1
-            )
+            try await Task.sleep(for: .milliseconds(50))
         }
     }
 
@@ -199,197 +327,178 @@ actor FileService {
         }
     }
 
-    func list() async -> FileList {
-        var files: [FileInfo] = []
-        let directory: MemberDirectory = await names.directory()
-        for file in attachments { files.append(await describe(file, directory)) }
-        return FileList(files: files, hashing: hashing)
+    /// Lists all offers, or those with the given IDs, even if they have finished and made room.
+    func list(ids: Set<String>?) async -> FileList {
+        let hashing: [String: FileList.Hashing] = await maker.hashing
+        let people: RecipientList = await recipientList()
+        let files: [FileInfo] = offers.current.filter { ids?.contains($0.id) != false }.map {
+            describe($0, people)
+        }
+        return FileList(files: offers.outcomes(of: ids ?? []) + files, hashing: hashing)
     }
 
     func accept(_ text: String, into folder: FilePath?) async throws -> FileInfo {
-        let (file, sharing): (Attachment, FileSharing) = (try find(text), try await sharing())
-        let record: Record? = records[file.key]
-        guard file.sender != node.id else {
-            throw ControlFailure.request("\(file.name) was sent by this node")
+        let offer: Offer = try offers.find(text, own: node.id)
+        guard offer.sender != node.id else {
+            throw ControlFailure.request("\(offer.name) was sent by this node")
         }
-        let path: FilePath? = record?.path.map(FilePath.init(percentEncoded:))
-        let isComplete: Bool = record?.state == .complete
+        let path: FilePath? = records[offer]?.path.map(FilePath.init(percentEncoded:))
+        let isComplete: Bool = records[offer]?.state == .complete
         if isComplete, let path, folder ?? path.parent == path.parent,
-            (try? await sharing.serve(file, from: Self.list(path))) != nil
+            (try? await serve(offer, from: path, sharing())) != nil
         {
-            return await describe(file)
+            return await describe(offer, recipientList())
         }
         let target: FilePath = folder ?? (isComplete ? path?.parent : path) ?? policy.folder
         do {
             try target.createDirectories()
         } catch {
-            throw ControlFailure("file", "cannot receive \(file.name): \(error)")
+            throw ControlFailure("file", "cannot receive \(offer.name): \(error)")
         }
-        download(file, into: target, sharing)
-        return await describe(file)
+        download(offer, into: target)
+        flush()
+        return await describe(offer, recipientList())
     }
 
     func decline(_ text: String) async throws -> FileInfo {
-        let file: Attachment = try find(text)
-        downloads[file.key]?.cancel()
-        await downloads[file.key]?.value
-        guard file.sender != node.id, records[file.key]?.state != .complete else {
-            throw ControlFailure.request("this node already has \(file.name)")
+        let offer: Offer = try offers.find(text, own: node.id)
+        queue.cancel(offer)
+        downloads[offer.key]?.cancel()
+        await downloads[offer.key]?.value
+        guard offer.sender != node.id, records[offer]?.state != .complete else {
+            throw ControlFailure.request("this node already has \(offer.name)")
         }
-        save(Record(state: .declined), for: file.key)
-        return await describe(file)
+        save(Record(state: .declined), for: offer)
+        flush()
+        return await describe(offer, recipientList())
     }
 
     func remove(_ text: String) async throws -> FileInfo {
-        let file: Attachment = try find(text)
-        let info: FileInfo = await describe(file)
+        let offer: Offer = try offers.find(text)
+        let info: FileInfo = await describe(offer, recipientList())
         do {
-            try await sharing().session.journal.remove(file)
+            try await sharing().session.journal.remove(offer.attachment)
         } catch {
-            throw ControlFailure("file", "cannot remove \(file.name): \(error)")
+            throw ControlFailure("file", "cannot remove \(offer.name): \(error)")
         }
         return info
-    }
-
-    private func find(_ text: String) throws(ControlFailure) -> Attachment {
-        let exact: [Attachment] = attachments.filter { $0.label == text }
-        let matches: [Attachment] =
-            exact.isEmpty
-            ? attachments.filter { $0.name == text || text.count >= 3 && $0.label.hasPrefix(text) }
-            : exact
-        guard matches.count != 1 else { return matches[0] }
-        throw ControlFailure(
-            "noFile",
-            "'\(text)' \(matches.isEmpty ? "is not the ID or name of a file" : "matches more than one file")",
-            hint: "run 'huddle files list' to see their IDs",
-            exit: 2
-        )
     }
 
     // MARK: Transfers
 
-    @concurrent
-    private static func list(_ path: FilePath) async throws -> FileSource { try FileSource(path) }
-
-    private func noteHashed(_ bytes: UInt64, of key: String) { hashing[key]?.bytesDone = bytes }
-
-    private func note(_ update: TransferProgress, of id: String) {
-        if downloads[id] != nil { progress[id] = update }
+    private func serve(_ offer: Offer, from path: FilePath, _ sharing: FileSharing) async throws {
+        let source: FileSource = try await records.source(at: path, index: records[offer]?.index)
+        try await sharing.serve(offer.attachment, from: source)
     }
 
-    private func download(_ file: Attachment, into folder: FilePath, _ sharing: FileSharing) {
-        let id: String = file.key
-        guard downloads[id] == nil else { return }
-        let part: String = sharing.partPath(of: file, in: folder).percentEncoded
-        save(Record(state: .receiving, path: folder.percentEncoded, part: part), for: id)
-        downloads[id] = Task {
-            defer { (downloads[id], progress[id]) = (nil, nil) }
-            do {
-                while !fetching.insert(file.content).inserted {
-                    try await Task.sleep(for: .milliseconds(100))
-                }
-                defer { fetching.remove(file.content) }
-                let path: FilePath = try await sharing.download(file, into: folder) { update in
-                    Task { await self.note(update, of: id) }
-                }
-                save(Record(state: .complete, path: path.percentEncoded), for: id)
-                log("received \(path)")
-            } catch JournalError.sessionInvalidated, JournalError.removed {
-                return
-            } catch {
-                if !Task.isCancelled { fail(file, error) }
+    private func note(_ update: TransferProgress, of offer: Offer) {
+        queue.note(update, of: offer)
+        isReportDue = true
+    }
+
+    private func download(_ offer: Offer, into folder: FilePath) {
+        guard downloads[offer.key] == nil, let joined else { return }
+        let part: String = joined.partPath(of: offer.attachment, in: folder).percentEncoded
+        save(Record(state: .receiving, path: folder.percentEncoded, part: part), for: offer)
+        enqueue(offer)
+    }
+
+    private func enqueue(_ offer: Offer) {
+        queue.add(offer)
+        startDownloads()
+    }
+
+    private func startDownloads() {
+        while let joined, let offer = queue.next() {
+            downloads[offer.key] = Task {
+                await fetch(offer, joined)
+                downloads[offer.key] = nil
+                queue.didFinish(offer)
+                startDownloads()
             }
         }
     }
 
-    private func fail(_ file: Attachment, _ error: any Error) {
-        guard var record = records[file.key] else { return }
+    private func fetch(_ offer: Offer, _ sharing: FileSharing) async {
+        guard let folder = records[offer]?.path.map(FilePath.init(percentEncoded:)) else { return }
+        do {
+            let delivery: PartialFile.Delivery = try await sharing.download(
+                offer.attachment,
+                into: folder
+            ) { update in
+                Task { await self.note(update, of: offer) }
+            }
+            var record: Record = completed(delivery.path, delivery.source)
+            record.notes = delivery.notes.isEmpty ? nil : delivery.notes
+            save(record, for: offer)
+            flush()
+            for line in ["received \(delivery.path)"] + delivery.notes { log(line) }
+        } catch JournalError.sessionInvalidated, JournalError.removed {
+            return
+        } catch {
+            if !Task.isCancelled { fail(offer, error) }
+        }
+    }
+
+    private func completed(_ path: FilePath, _ source: FileSource) -> Record {
+        var record: Record = Record(state: .complete, path: path.percentEncoded)
+        do { record.index = try records.storeIndex(of: source) } catch {
+            log("\(path.name) cannot be served after a restart: \(error.localizedDescription)")
+        }
+        return record
+    }
+
+    private func fail(_ offer: Offer, _ error: any Error) {
+        guard var record = records[offer] else { return }
         (record.state, record.failure) = (.failed, "\(error)")
-        save(record, for: file.key)
-        log("cannot \(file.sender == node.id ? "send" : "receive") \(file.name): \(error)")
-        guard file.sender == node.id else { return }
+        save(record, for: offer)
+        log("cannot \(offer.sender == node.id ? "send" : "receive") \(offer.name): \(error)")
+        guard offer.sender == node.id else { return }
         // Nobody can complete it. The delay lets a waiting 'huddle send' read the reason.
         Task {
             try? await Task.sleep(for: .seconds(2))
-            guard !reporters(of: file).values.contains(where: { $0.state == .complete }) else {
+            if reports.entries(for: offer).values.contains(where: { $0.state == .complete }) {
                 return
             }
-            try? await joining?.value.session.journal.remove(file)
+            try? await joined?.withdraw(offer.attachment)
         }
     }
 
-    private func save(_ record: Record?, for id: String) {
-        do {
-            try records.set(record, for: id)
-        } catch {
+    private func save(_ record: Record?, for offer: Offer) {
+        records.set(record, for: offer.key)
+        isReportDue = true
+    }
+
+    /// Writes the decisions that are not stored yet.
+    func flush() {
+        do { try records.flush() } catch {
             log("cannot save the list of transfers: \(error.localizedDescription)")
         }
     }
 
-    private func state(of file: Attachment) -> (state: FileState, bytes: UInt64) {
-        let state: FileState = records[file.key]?.state ?? .offered
-        guard let update = progress[file.key], state == .receiving else {
-            return (state, state == .complete ? file.size : 0)
+    private func state(of offer: Offer) -> ProgressReports.Entry {
+        let state: FileState = records[offer]?.state ?? .offered
+        guard state == .receiving, let update = queue.progress(of: offer) else {
+            return (state, state == .complete ? offer.attachment.size : 0)
         }
         return (update.phase == .blocked ? .waiting : .receiving, update.bytesDone)
     }
 
-    private func reporters(of file: Attachment) -> [NodeID: (state: FileState, bytes: UInt64)] {
-        reports.compactMapValues { $0.entries[file.label] }
+    private func recipientList() async -> RecipientList {
+        await RecipientList(in: joined?.session, of: node, directory: names.directory())
     }
 
-    private func describe(_ file: Attachment) async -> FileInfo {
-        await describe(file, names.directory())
-    }
-
-    private func describe(_ file: Attachment, _ directory: MemberDirectory) async -> FileInfo {
-        let (record, own) = (records[file.key], state(of: file))
+    private func describe(_ offer: Offer, _ people: RecipientList) -> FileInfo {
         var info: FileInfo = FileInfo(
-            id: file.label,
-            name: file.name,
-            bytes: file.size,
-            files: file.fileCount,
-            from: directory.name(of: file.sender),
-            isLocal: file.sender == node.id,
-            state: own.state,
-            bytesDone: own.bytes,
-            path: record?.path.map { FilePath(percentEncoded: $0).description },
-            failure: record?.failure
+            offer,
+            from: people.sender(of: offer),
+            isLocal: offer.sender == node.id,
+            progress: state(of: offer),
+            record: records[offer]
         )
-        if info.path.map({ FilePath($0).percentEncoded }) != record?.path {
-            info.encodedPath = record?.path
-        }
-        info.label = directory.label(of: file.sender, in: .recipients)
-        guard info.isLocal else { return info }
-        let programs: [NodeID] = directory.entries.filter(\.hasTemporaryKey).map(\.key)
-        // A suspended room expires no participant, so the end of the connection has to do.
-        let connected: [NodeID]? =
-            await node.room?.view?.suspension == nil
-            ? nil : await node.status.links.map(\.process.nodeID)
-        let participants: [NodeID] = await Session(id: file.session, node: node).participants
-            .map(\.node).filter { !programs.contains($0) }
-        for peer in Set(participants + reporters(of: file).keys + file.recipients).sorted()
-        where peer != node.id && (file.recipients.isEmpty || file.recipients.contains(peer)) {
-            let report = reporters(of: file)[peer]
-            info.recipients.append(
-                FileInfo.Recipient(
-                    name: directory.name(of: peer),
-                    fingerprint: peer.fingerprint,
-                    state: report?.state ?? .offered,
-                    bytesDone: min(report?.bytes ?? 0, file.size),
-                    isReachable: participants.contains(peer) && connected?.contains(peer) != false,
-                    label: directory.label(of: peer, in: .recipients)
-                )
-            )
+        if info.isLocal {
+            info.recipients = people.recipients(of: offer, reports: reports.entries(for: offer))
         }
         return info
     }
-}
-
-extension Attachment {
-    /// Includes all that a user has consented to, because the sender chooses the ID.
-    fileprivate var key: String { "\(label) \(content.words) \(fileCount ?? -1) \(name)" }
-
-    /// The ID that users see.
-    fileprivate var label: String { String(String(id.words.0 | 1 << 63, radix: 16).suffix(8)) }
 }

@@ -34,9 +34,11 @@ struct MemberDirectory: Sendable {
     private let known: KnownKeys
     /// The members that have a name, by its folded form.
     private let namesakes: [String: [Entry]]
+    /// The node that let in each present or recent program.
+    private let owners: [NodeID: NodeID]
 
-    init(_ entries: [Entry], known: KnownKeys) {
-        (self.entries, self.known) = (entries, known)
+    init(_ entries: [Entry], known: KnownKeys, owners: [NodeID: NodeID] = [:]) {
+        (self.entries, self.known, self.owners) = (entries, known, owners)
         namesakes = Dictionary(grouping: entries.filter { !$0.name.isEmpty }) {
             KnownKeys.fold($0.name)
         }
@@ -54,13 +56,18 @@ struct MemberDirectory: Sendable {
         MemberKey(name: name(of: key), fingerprint: key.fingerprint)
     }
 
-    /// A member's name followed by the start of its fingerprint, if another one has the same name.
+    /// The node that stands for the person who runs a member; a program can let in another.
+    func person(of key: NodeID) -> NodeID {
+        Array(sequence(first: key) { owners[$0] }.prefix(Limits.members)).last ?? key
+    }
+
+    /// A member's name followed by the start of its fingerprint, if another person has the same name.
     func label(of key: NodeID, in scope: Scope = .members) -> String? {
         let name: String = name(of: key)
         let isShared: Bool = namesakes[KnownKeys.fold(name), default: []].contains {
-            $0.key != key && (scope != .recipients || !$0.hasTemporaryKey)
+            person(of: $0.key) != person(of: key) && (scope != .recipients || !$0.hasTemporaryKey)
         }
-        return isShared ? "\(name) (\(key.shortFingerprint))" : nil
+        return isShared ? "\(name) (\(person(of: key).shortFingerprint))" : nil
     }
 
     /// The nodes that are online under a name that belongs to another key.

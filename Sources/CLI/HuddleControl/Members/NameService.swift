@@ -91,7 +91,8 @@ actor NameService {
                 )
             )
         }
-        return MemberDirectory(entries, known: known)
+        let owners: [NodeID: NodeID] = await node.programOwners
+        return MemberDirectory(entries, known: known, owners: owners)
     }
 
     /// Records that a member's present name belongs to its key.

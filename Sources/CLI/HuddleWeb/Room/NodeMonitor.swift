@@ -73,7 +73,7 @@ final class NodeMonitor: Sendable {
                 "room",
                 ["name": name.map(JSON.string) ?? .null, "people": JSON(encoding: people)]
             )
-            let files: FileList? = try? client.ask(.listFiles).decode()
+            let files: FileList? = try? client.ask(.listFiles()).decode()
             feed.publish("files", .array((files?.files ?? []).map(describe)))
             if isForOwner {
                 let peers: PeerList? = try? client.ask(.peers).decode()

@@ -107,7 +107,7 @@ struct Actions: Sendable {
     }
 
     private func file(_ id: String) throws -> FileInfo {
-        let list: FileList = try ask(.listFiles).decode()
+        let list: FileList = try ask(.listFiles()).decode()
         guard let file = list.files.first(where: { $0.id == id }) else {
             throw HTTPError(404, "there is no such file")
         }

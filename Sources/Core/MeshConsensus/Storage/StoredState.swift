@@ -100,6 +100,15 @@ package struct RecoveredState: Sendable {
     /// The kind that the recovering process must have, so that it inherits the stored vote.
     package var kind: ProcessKind { ProcessKind(incarnation: header.incarnation) }
 
+    /// Returns the state that the committed entries lead to; their signatures are not checked again.
+    package func committedMachine() -> any StateMachine {
+        var replica: Replica = replica
+        for entry in log.entries where entry.position.index <= header.commit {
+            _ = replica.apply(entry) { _ in true }
+        }
+        return replica.machine
+    }
+
     /// Throws if any record is damaged or missing; `machine` is pristine.
     package init(
         _ stored: StoredState,

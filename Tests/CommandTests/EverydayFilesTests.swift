@@ -1,0 +1,151 @@
+import Glibc
+import Testing
+
+@testable import HuddleCommand
+
+@Suite("Files as people have them", .serialized)
+struct EverydayFilesTests {
+    private let received = "Downloads/Huddle"
+
+    @Test("times, permissions and inner links arrive, and the copy is served after a restart")
+    func attributes() throws {
+        let room = try Household(["ada", "bob", "cy"])
+        let listing = "stat -c '%n %a %Y' d d/sub d/sub/run diary; readlink d/near d/sub/far"
+        try room[0].shell(
+            """
+            mkdir -p d/sub; echo x | tee diary >d/sub/run; ln -s sub/run d/near; ln -s $PWD/d/sub d/sub/far
+            ln -s ../diary d/out; chmod 4700 d/sub/run; chmod 600 diary; chmod 700 d d/sub
+            touch -d @1500000000 d/sub/run diary d/sub d
+            huddle send d --no-wait; huddle send diary --to bob --to cy --no-wait
+            """
+        )
+        let expected =
+            ["d 700", "d/sub 700", "d/sub/run 700", "diary 600"].map { "\($0) 1500000000\n" }
+            .joined()
+            + "sub/run\n../sub\n"
+        try room[1].eventually("huddle files get d diary")
+        #expect(try room[1].shell("cd \(received); ! [ -L d/out ]; \(listing)") == expected)
+        try room[0].shell("huddle down")
+        try room[1].shell(
+            "touch \(received)/d/sub/{run,new}; huddle down; huddle up --detach --loopback"
+        )
+        try room[2].shell("huddle files get --all --into in")
+        #expect(try room[2].shell("cd in; \(listing)") == expected)
+    }
+
+    @Test("a name means its newest offer, and a second word is a file or a folder")
+    func selection() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell(
+            """
+            for name in a.jpg b.jpg c.jpg t.tar.gz; do echo old >$name; done
+            huddle send --no-wait *.jpg t.tar.gz; echo new >a.jpg; huddle send --no-wait a.jpg t.tar.gz
+            """
+        )
+        try room[1].eventually("huddle status | grep 'offers .*a.jpg from ada.* and 3 more'")
+        #expect(try room[1].run("files", "get", "a.jpg", "typo.jpg").code == 2)
+        let found = try room[1].shell(
+            """
+            exec 3>&1 >/dev/null
+            huddle files get a.jpg b.jpg; huddle files get c.jpg here; huddle files get --all --into rest
+            ! huddle status | grep offers; [ ! -e b.jpg -a ! -e typo.jpg ]
+            cat \(received)/a.jpg >&3; LC_ALL=C ls \(received) here rest | tr '\\n' '|' >&3
+            """
+        )
+        #expect(
+            found
+                == "new\n\(received):|a.jpg|b.jpg||here:|c.jpg||rest:|a.jpg|t (2).tar.gz|t.tar.gz|"
+        )
+    }
+
+    @Test("a pipe is sent to the XDG download folder, and its copy goes with the offer")
+    func pipe() throws {
+        let room = try Household(["ada", "bob"])
+        try room[1].shell(
+            """
+            mkdir -p config
+            echo 'XDG_DOWNLOAD_DIR="$HOME/Télé chargements"' >config/user-dirs.dirs
+            huddle down; huddle up --detach --loopback --accept all
+            """
+        )
+        try room[0].shell("seq 100000 | huddle send - --name n.txt --no-wait")
+        try room[1].eventually("seq 100000 | cmp - 'Télé chargements/Huddle/n.txt'")
+        try room[0].shell("find . -name n.txt | grep .; huddle files rm --all")
+        try room[0].eventually("! find . -name n.txt | grep .")
+    }
+
+    @Test(
+        arguments: [
+            (#"XDG_DOWNLOAD_DIR="$HOME/a \"b\"""#, #"/h/a "b""#),
+            ("# XDG_DOWNLOAD_DIR=\"/no\"\r\n XDG_DOWNLOAD_DIR=\"/data\" \r\n", "/data"),
+            (#"XDG_DOWNLOAD_DIR="$HOME/""#, nil), (#"XDG_DOWNLOAD_DIR="relative""#, nil), ("", nil),
+        ] as [(String, String?)]
+    )
+    func downloadFolder(text: String, expected: String?) {
+        #expect(DownloadFolder.parse(text, home: "/h") == expected)
+    }
+
+    @Test(
+        "what cannot be read is reported, and the rest is sent",
+        .enabled(if: system("unshare -U true") == 0, "needs user namespaces")
+    )
+    func unreadable() throws {
+        let room = try Household(["ada", "bob"], options: ["--accept", "all"])
+        // In a user namespace of its own, root cannot override permissions either.
+        try room[0].shell(
+            """
+            huddle down; unshare -U --map-user 1 --map-group 1 huddle up --detach --loopback
+            mkdir -p d/locked; echo x | tee d/secret d/open top >last; chmod 0 d/locked d/secret top
+            """
+        )
+        try room[0].eventually("huddle status | grep '2 members'")
+        let outcome = try room[0].startShell("huddle send d top last --to bob").finish()
+        try room[0].shell("chmod 700 d/locked")
+        #expect(
+            outcome.code == 2 && outcome.errors.matches(of: /Permission denied/).count == 3,
+            "\(outcome)"
+        )
+        try room[1].eventually("[ -e \(received)/last -a \"$(ls \(received)/d)\" = open ]")
+    }
+
+    @Test("one command sends more files than a member can have on offer")
+    func many() throws {
+        let room = try Household(["ada", "bob"], options: ["--accept", "all"])
+        let output = try room[0].shell(
+            "for n in $(seq 530); do echo $n >$n.txt; done; huddle send *.txt | grep -c '^bob received'"
+        )
+        #expect(output == "530\n")
+        #expect(try room[1].shell("ls \(received) | wc -l") == "530\n")
+        try room[0].shell("! huddle files | grep offered")
+    }
+
+    @Test("offers outlast a stop of all members, and reach only their recipients")
+    func allStopped() throws {
+        let room = try Household(["ada", "bob", "cy"])
+        try room[1].shell("huddle down")
+        try room[2].shell("huddle down")
+        try room[0].shell(
+            """
+            echo tea | tee gone note >open; huddle send note --to bob --no-wait
+            huddle send gone open --no-wait; huddle files rm gone; huddle down; huddle up --detach --loopback
+            """
+        )
+        for home in room.homes.dropFirst() { try home.shell("huddle up --detach --loopback") }
+        try room[1].eventually("huddle files get note open")
+        try room[2].eventually("huddle files get open")
+        #expect(try room[1].shell("cat \(received)/*; ! huddle files | grep gone") == "tea\ntea\n")
+        #expect(try room[2].run("files", "get", "note").code == 2)
+    }
+
+    @Test("a removed member's offers end")
+    func removal() throws {
+        let room = try Household(["ada", "bob", "cy"])
+        try room[2].shell("echo x >unwanted; huddle send unwanted --no-wait")
+        try room[1].shell("echo x >wanted; huddle send wanted --no-wait")
+        try room[0].eventually("huddle files | grep unwanted")
+        try room[0].shell("huddle remove cy")
+        for home in room.homes.prefix(2) {
+            try home.eventually("huddle files >list && grep ' wanted' list && ! grep unwanted list")
+        }
+    }
+}
