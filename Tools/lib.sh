@@ -8,7 +8,7 @@ cd "$root" || exit 1
 needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
-    chromium chromium-driver python3-selenium tshark tcpdump gcc)
+    chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools)
 
 # The latest release, whose public API must keep working, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.
@@ -68,6 +68,7 @@ has_package() {
     python3-venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
     python3-pytest | python3-setuptools | python3-wheel) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;;
     iproute2) command -v ip ;;
+    libarchive-tools) command -v bsdtar ;;
     dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;
     groff-base) command -v groff ;;

@@ -3,7 +3,9 @@ import TestSupport
 import Testing
 
 private let hasBrowser =
-    ["chromedriver", "zbarimg", "openssl"].allSatisfy { TestFilm.find($0) != nil }
+    ["chromedriver", "zbarimg", "openssl", "uchardet", "bsdtar"].allSatisfy {
+        TestFilm.find($0) != nil
+    }
     && FileManager.default.fileExists(atPath: "/usr/lib/python3/dist-packages/selenium")
 
 /// Runs the Selenium tests in "Browser", one at a time: Chromium keeps two cores busy.
@@ -12,7 +14,7 @@ private let hasBrowser =
     .serialized,
     .enabled(
         if: hasBrowser && TestFilm.isPossible,
-        "needs chromium-driver, python3-selenium, zbar-tools, openssl, ffmpeg and mpv"
+        "needs chromium-driver, python3-selenium, zbar-tools, openssl, uchardet, bsdtar, ffmpeg and mpv"
     )
 )
 struct BrowserTests {

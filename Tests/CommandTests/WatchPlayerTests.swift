@@ -159,6 +159,30 @@ final class WatchPlayerTests {
         try notice(ada, "bob skipped to 1:30")
     }
 
+    @Test(
+        "a latecomer who cannot reach the group says so, and its pause rewinds nobody",
+        arguments: [true, false]
+    )
+    func outOfReach(isSeekable: Bool) throws {
+        let ada = try start("ada", clip("film.mkv"))
+        ada.process.say("seek 40")
+        ada.process.say("play")
+        try until(ada, "running", near: 45)
+        let copy = try clip("copy.mkv", seconds: isSeekable ? 10 : 90)
+        // This server ignores ranges.
+        let server = try place.startShell(
+            "exec python3 -u -m http.server --bind 127.0.0.1 0 2>/dev/null"
+        )
+        defer { server.signal(SIGKILL) }
+        let port = try #require(server.outputLine()?.firstMatch(of: /port (\d+)/)?.1)
+        let bob = try start("bob", isSeekable ? copy : "http://127.0.0.1:\(port)/copy.mkv")
+        try until(bob, "detached", state: "out of reach")
+        _ = try ada.await("status") { $0["members"]?.elements?.first?["state"] == "out of reach" }
+        bob.process.say("pause")
+        let paused = try ada.await("status") { $0["phase"] == "paused" }
+        #expect(try #require(paused["position"]?.double) > 39)
+    }
+
     @Test("MPEG-TS pauses on the group's frame, and a still picture is no stall")
     func media() throws {
         let ada = try start("ada", clip("film.ts"))
@@ -225,9 +249,12 @@ final class WatchPlayerTests {
     @Test(
         "ranges",
         arguments: [
-            ("", 0..<100), ("bytes=10-", 10..<100), ("bytes=10-19", 10..<20),
+            ("", nil), ("bytes=10-", 10..<100), ("bytes=10-19", 10..<20),
             ("bytes=-5", 95..<100),
-            ("bytes=0-99999999999999999999", 0..<100), ("bytes=100-", nil), ("bytes=9-3", nil),
+            ("bytes=0-99999999999999999999", 0..<100), ("bytes=100-", 100..<100),
+            ("bytes=9-3", nil),
+            ("bytes=-0", 100..<100), ("bytes=-", nil), ("bytes=0-1,5-6", nil), ("items=0-1", nil),
+            ("Bytes=-500", 0..<100),
         ] as [(String, Range<UInt64>?)]
     )
     func ranges(header: String, range: Range<UInt64>?) {

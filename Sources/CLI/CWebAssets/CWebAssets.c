@@ -35,6 +35,21 @@ static const struct {
     {"sync.js", (const unsigned char[]){
 #embed "Page/sync.js" suffix(, 0)
     }},
+    {"media.js", (const unsigned char[]){
+#embed "Page/media.js" suffix(, 0)
+    }},
+    {"convert.js", (const unsigned char[]){
+#embed "Page/convert.js" suffix(, 0)
+    }},
+    {"subtitles.js", (const unsigned char[]){
+#embed "Page/subtitles.js" suffix(, 0)
+    }},
+    {"events.js", (const unsigned char[]){
+#embed "Page/events.js" suffix(, 0)
+    }},
+    {"uploads.js", (const unsigned char[]){
+#embed "Page/uploads.js" suffix(, 0)
+    }},
     {"room.js", (const unsigned char[]){
 #embed "Page/room.js" suffix(, 0)
     }},

@@ -44,11 +44,10 @@ def measure(player, browsers, seconds):
     return [[(offset - row[0]) * 1000 for offset in row] for row in zip(*columns)]
 
 
-def main(rounds=8, seconds=15):
+def main(sound, rounds=8, seconds=15):
     with World() as world:
-        host = User(world, "ada").watch(
-            world.film("film.mp4", seconds=130, rate="24000/1001"), "--share", "--web", "--guest-port", "0"
-        )
+        film = world.film("film.mp4", "-c:a", sound, seconds=130, rate="24000/1001")
+        host = User(world, "ada").watch(film, "--share", "--web", "--guest-port", "0")
         link = host.event("guestURL")["guestURL"]
         browsers = [Browser(world, link, name) for name in ["Bo", "Cy"]]
         for browser in browsers:
@@ -78,4 +77,4 @@ def main(rounds=8, seconds=15):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))
+    sys.exit(main(sys.argv[1], *map(int, sys.argv[2:])))

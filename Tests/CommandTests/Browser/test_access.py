@@ -145,7 +145,7 @@ class AccessTests(Case):
             self.assertEqual(fetch(link + "join", {"name": name})[0], 400, name)
         self.assertEqual(fetch(guest + "chat", b"[" * 60_000)[0], 400)
         self.assertEqual(fetch(guest + "chat", {"text": "x" * 9000})[0], 400)
-        for name in ["..", "%2E%2E%2Fa", "a%0Ab", "x" * 256]:
+        for name in ["..", "%2E%2E%2Fa", "a%0Ab", "x" * 1025]:
             self.assertIn(fetch(guest + "upload/" + name, b"")[0], [400, 404], name)
         for path, size in [("chat", 65_537), ("upload/big", 2**31 + 1)]:
             self.assertEqual(fetch(guest + path, b"", {"Content-Length": str(size)})[0], 413, path)

@@ -4,8 +4,19 @@ from harness import Browser, Case, User, fetch, join, same_frame, section, until
 from selenium.webdriver import Keys
 
 CAPTION = (
-    "Array.from(video.textTracks).flatMap((track) => Array.from(track.cues || [], (cue) => cue.text))[0]"
+    "Array.from(video.textTracks).flatMap((track) => Array.from(track.cues || []))[0]"
+    "?.getCueAsHTML().textContent"
 )
+# The frequency of the loudest tone that the page plays.
+PITCH = """(() => {
+    if (!window.meter) {
+      window.meter = new AudioContext().createAnalyser();
+      meter.context.createMediaElementSource(video).connect(meter);
+    }
+    const levels = new Float32Array(meter.frequencyBinCount);
+    meter.getFloatFrequencyData(levels);
+    return levels.indexOf(Math.max(...levels)) * meter.context.sampleRate / meter.fftSize;
+})()"""
 SUBRIP = "1\n00:00:00,000 --> 00:00:50,000\n{}\n"
 
 
@@ -21,6 +32,7 @@ class FilmTests(Case):
         guest.tab_to("play").send_keys(Keys.SPACE)
         guest.wait("video.currentTime > 1 && !video.muted")
         guest.press(Keys.SPACE)
+        host.event("text", "Bo (guest of ada) paused".__eq__)
         until(lambda: host.player.ask("get_property", "pause"), "mpv to pause")
         self.assertGreater(same_frame(host.player, guest), 15)
 
@@ -58,34 +70,77 @@ class FilmTests(Case):
         section(page, "film")
         second = User(self.world, "bob").join(ada).watch(film)
         second.player.shows(0)
-        until(lambda: "ada-web, bob" in ada.run("status").split("session films")[1].split("\n")[0], "bob")
+        until(lambda: "session films  ada, bob" in ada.run("status"), lambda: ada.run("status"))
+        self.assertEqual(section(page, "room")["people"].count("ada"), 1)
+        self.assertEqual(len(section(page, "mesh")["people"]), 2)
         first.stop()
         until(lambda: second.say("play") or not second.player.ask("get_property", "pause"), "bob to lead")
 
     def test_containers_and_codecs(self):
-        captions = self.world.folder / "captions.txt"
-        captions.write_text(SUBRIP.format("Embedded"))
-        matroska = self.world.film(
-            "a.mkv", rate="24000/1001", seconds=20, inputs=["-f", "srt", "-i", captions]
-        )
-        transport = self.world.film("b.ts", seconds=20)
-        silent = self.world.film("c.mkv", "-c:a", "ac3", seconds=20)
-        host, guest = self.share(
-            matroska, transport, silent, self.world.film("d.mkv", "-c:v", "ffv1", seconds=5)
-        )
-        guest.element("#subtitles [value^=track]").click()
-        self.assertEqual(guest.wait(CAPTION), "Embedded")
-        for title, part in [("a.mkv", "original"), ("b.ts", "remuxed"), ("c.mkv", "original")]:
+        films = {
+            "a.mkv": ["-r", "24000/1001"],
+            "b.ts": [],
+            "c.mkv": ["-c:a", "dca", "-strict", "-2"],
+            "d.mp4": ["-c:v", "mpeg4", "-q:v", "2", "-c:a", "ac3"],
+            "e.mkv": ["-c:v", "libx265", "-x265-params", "log-level=none", "-c:a", "truehd", "-strict", "-2"],
+        }
+        paths = [self.world.film(name, *words, seconds=20) for name, words in films.items()]
+        host, guest = self.share(*paths)
+        for title in films:
             guest.sees("film-title", title)
-            guest.wait(f"video.readyState >= 2 && video.src.endsWith('{part}')")
-            host.say("pause")
-            host.say("seek 10.02")
-            guest.sees("time", "0:10")
-            until(lambda: host.player.frame() > 200, "mpv to seek")
-            self.assertIn(same_frame(host.player, guest), range(235, 305), title)
-            self.assertEqual("ac3" in guest.text("film-status"), title == "c.mkv")
-            host.say("next")
-        guest.sees("film-status", "does not support the ffv1 codec")
+            guest.wait(f"video.readyState >= 2 && video.src.startsWith('blob') == {int(title != 'a.mkv')}")
+            host.say("seek 11.02")
+            guest.sees("time", "0:11")
+            until(lambda: host.player.frame() > 300, "mpv to seek")
+            self.assertIn(same_frame(host.player, guest), range(328, 335), title)
+            self.assertEqual(guest.text("film-status"), "")
+            guest.element("#next" if title != "e.mkv" else "#previous").click()
+        guest.sees("film-title", "d.mp4")
+
+    def test_sound_and_subtitles_follow_the_flags_and_the_choice(self):
+        lines = self.world.folder / "lines.txt"
+        lines.write_text("1\n00:02:00,000 --> 00:02:30,000\n<font color=red>{\\an8}Halt,</font> 1 < 2\n")
+        tone, captions = ["-f", "lavfi", "-i", "sine=1760"], ["-f", "srt", "-i", lines]
+        options = "-map 0 -map 1 -map 2 -map 3 -c:a ac3 -disposition:a:0 0 -disposition:a:1 default"
+        film = self.world.film(
+            "a.mkv", *options.split(), "-disposition:s:0", "forced", seconds=180, inputs=tone + captions
+        )
+        host, guest = self.share(film)
+        host.say("play")
+        guest.wait(f"Math.abs({PITCH} - 1760) < 60")
+        host.say("seek 121")
+        self.assertEqual(guest.wait(CAPTION), "Halt, 1 < 2")
+        guest.wait("video.currentTime > 122 && !video.paused")
+        guest.element("#audio [value='1']").click()
+        guest.wait(f"Math.abs({PITCH} - 440) < 60")
+        host.say("seek 20")
+        guest.wait("video.currentTime > 21 && video.currentTime < 100 && !video.paused")
+
+    def test_the_character_set_of_a_subtitle_file_is_detected(self):
+        text = "Добрый вечер, друзья. Сегодня мы смотрим старый фильм о море, и никто не уйдёт домой."
+        for charset in ["cp1251", "koi8-r", "utf-16"]:
+            path = self.world.folder / f"film.{charset}.srt"
+            path.write_text(SUBRIP.format(f"{text} {charset}"), charset)
+        guest = self.share(self.world.film("film.mp4", seconds=5))[1]
+        for charset in ["koi8-r", "utf-16", "cp1251"]:
+            guest.wait("document.querySelectorAll('#subtitles option').length == 4")
+            guest.driver.find_element("xpath", f"//option[contains(., '{charset}')]").click()
+            guest.wait(f"{CAPTION} == '{text} {charset}'")
+
+    def test_a_host_that_is_too_slow_says_so_and_plays_the_sound(self):
+        tools = self.world.folder / "slow"
+        tools.mkdir()
+        (tools / "ffmpeg").write_text(
+            '#!/bin/sh\ncase "$*" in *libx264*) exec sleep 100;; esac\nexec /usr/bin/ffmpeg "$@"\n'
+        )
+        (tools / "ffmpeg").chmod(0o700)
+        ada = User(self.world, "ada")
+        ada.environment["PATH"] = f"{tools}:/usr/bin:/bin"
+        host = ada.watch(self.world.film("a.mkv", "-c:v", "ffv1"), "--share", "--web", "--guest-port", "0")
+        guest = Browser(self.world, host.event("guestURL")["guestURL"], "Bo")
+        guest.sees("film-status", "Sound only: the host is too slow")
+        host.say("play")
+        guest.wait(f"Math.abs({PITCH} - 440) < 60")
 
     def test_a_film_in_the_room_of_a_running_node(self):
         ada = User(self.world, "ada").up()

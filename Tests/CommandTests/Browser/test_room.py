@@ -3,8 +3,9 @@
 import json
 import os
 import re
+import zipfile
 
-from harness import Browser, Case, User, until
+from harness import Browser, Case, User, fetch, join, section, until
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -29,6 +30,9 @@ class RoomTests(Case):
         guest.element("#upload").send_keys(str(photo))
         self.assertEqual(until((self.world.folder / "inbox" / photo.name).exists, "the upload"), True)
         self.assertEqual((self.world.folder / "inbox" / photo.name).read_bytes(), photo.read_bytes())
+        until(lambda: "saved as" in ada.run("files"), "the node to take over the upload")
+        self.assertIn(f"{MARKUP} (guest of ada)", ada.run("files"))
+        self.assertEqual(os.listdir(self.world.folder / "inbox"), [photo.name])
 
         notes = ada.home / "notes.html"
         notes.write_bytes(os.urandom(500_000))
@@ -42,6 +46,74 @@ class RoomTests(Case):
         self.assertEqual(guest.driver.get_log("browser"), [])
         guest.driver.get("about:blank")
         chat.event("event", "left".__eq__)
+
+    def test_a_batch_of_uploads_is_kept_and_each_has_its_result(self):
+        ada = User(self.world, "ada").up()
+        web = ada.web()
+        guest = Browser(self.world, web.links["guestURL"], "Bo")
+        paths = [self.world.folder / f"photo{number:03}.jpg" for number in range(170)]
+        for path in paths:
+            path.write_text(path.name)
+            os.utime(path, (1_500_000_000,) * 2)
+        os.truncate(paths[1], 2**31 + 1)
+        guest.element("#upload").send_keys("\n".join(map(str, paths)))
+        guest.sees("upload-status", "169 of 170 sent, 1 not sent")
+        self.assertIn("at most 2 GiB", guest.element("#uploads .bad").get_attribute("textContent"))
+        guest.element("#uploads button").click()
+        guest.sees("upload-status", "168 of 169")
+        guest.driver.execute_script("""
+            const dataTransfer = new DataTransfer();
+            dataTransfer.items.add(new File(["tea"], "photo000.jpg"));
+            document.body.dispatchEvent(new DragEvent("drop", {dataTransfer, bubbles: true}));""")
+        guest.sees("upload-status", "169 of 170")
+        web.stop()
+        guest.sees("banner", "The host has quit. ")
+        saved = ada.home / "Downloads/Huddle"
+        self.assertEqual(len(os.listdir(saved)), 170)
+        self.assertEqual((saved / "photo000 (2).jpg").read_text(), "tea")
+        self.assertEqual((saved / "photo169.jpg").stat().st_mtime, 1_500_000_000)
+
+    def test_downloads_of_folders_and_ranges(self):
+        ada = User(self.world, "ada").up()
+        (ada.home / "été/sub").mkdir(parents=True)
+        (ada.home / "été/sub/ü.txt").write_text("0123456789")
+        ada.run("send", "été", "été/sub/ü.txt", "--no-wait")
+        link = ada.web().links["guestURL"]
+        guest, url = Browser(self.world, link, "Bo"), join(link, "Cy")
+        guest.element("[aria-label='Download été']").click()
+        guest.download("été.zip")
+        with zipfile.ZipFile(guest.downloads / "été.zip") as archive:
+            self.assertEqual(archive.read("été/sub/ü.txt"), b"0123456789")
+
+        file = section(url, "files", lambda files: len(files) == 2)[1]["id"]
+        fetch(url + "fetch", {"file": file})
+        section(url, "files", lambda files: files[1]["state"] == "complete")
+        tag = fetch(url + f"files/{file}")[1]["ETag"]
+        for headers, expected in [
+            ({"Range": "bytes=2-3", "If-Range": tag}, (206, b"23")),
+            ({"Range": "bytes=2-3", "If-Range": '"other"'}, (200, b"0123456789")),
+            ({"Range": "bytes=0-1,4-5"}, (200, b"0123456789")),
+            ({"Range": "lines=1-2"}, (200, b"0123456789")),
+            ({"Range": "bytes=10-"}, (416, b"")),
+        ]:
+            self.assertEqual(fetch(url + f"files/{file}", headers=headers)[::2], expected, headers)
+
+    def test_many_tabs_share_one_stream(self):
+        ada = User(self.world, "ada").up()
+        url = ada.start("web").event("url")["url"]
+        page = Browser(self.world, url)
+        first = page.driver.current_window_handle
+        for _ in range(7):
+            page.sees("people", "ada")
+            page.driver.switch_to.new_window("tab")
+            page.driver.get(url)
+        page.sees("people", "ada")
+        page.element("#message").send_keys("ahoy\n")
+        page.sees("chat", "ada ahoy")
+        page.driver.close()
+        page.driver.switch_to.window(first)
+        ada.attempt("chat", "still there")
+        page.sees("chat", "ada ahoy\nada still there")
 
     def test_the_owner_sees_the_mesh_respond_to_faults(self):
         ada = User(self.world, "ada").up()

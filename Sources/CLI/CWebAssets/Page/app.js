@@ -1,9 +1,11 @@
 // Joins the room, and routes each section of the node's state to its panel.
-import { followEvents, post, request } from "./api.js";
+import { post, request } from "./api.js";
 import { byId, handler, setText } from "./dom.js";
+import { followEvents } from "./events.js";
 import { showFilm, unlockSound } from "./film.js";
 import { showAccess, showConflicts, showMesh, showValues } from "./mesh.js";
 import { showChat, showFiles } from "./room.js";
+import "./uploads.js";
 
 const main = byId("main", HTMLElement);
 const joinForm = byId("join", HTMLFormElement);
@@ -31,17 +33,30 @@ const panels = {
   mesh: showMesh, values: showValues, conflicts: showConflicts, access: showAccess,
 };
 
+/** @param {number} seconds */
+function showDisconnection(seconds) {
+  if (seconds < 10) return showBanner("Disconnected. Reconnecting…");
+  showFilm(null);
+  showBanner("The host has quit, or cannot be reached. This page continues if the host comes back.");
+}
+
 async function enter() {
   [joinForm.hidden, main.hidden] = [true, false];
-  await followEvents((sections) => {
-    for (const [name, value] of Object.entries(sections)) panels[name](value);
-    showFilm();
+  const end = await followEvents((sections) => {
+    for (const [name, value] of Object.entries(sections)) if (name in panels) panels[name](value);
     showBanner(roomProblem);
-  }, () => showBanner("Disconnected. Reconnecting…"));
+  }, showDisconnection);
   showFilm(null);
-  main.toggleAttribute("hidden", true);
   setText("people", "");
-  showBanner("This link has expired or was revoked. Ask the host for a new one.");
+  if (end === "refused") {
+    main.toggleAttribute("hidden", true);
+    return showBanner("This link has expired or was revoked. Ask the host for a new one.");
+  }
+  // The chat and the results of uploads stay readable.
+  byId("film", HTMLElement).hidden = true;
+  for (const control of main.querySelectorAll("button, input, select")) control.toggleAttribute("disabled", true);
+  for (const link of main.querySelectorAll("a")) link.hidden = true;
+  showBanner("The host has quit. Files that were saved on the host stay there. You can close this page.");
 }
 
 /** @param {string} token */

@@ -8,7 +8,8 @@ import { byId, handler, html, item, renderList, setText, svg } from "./dom.js";
  * @typedef {Member & {state: string, via: string | null, address: string | null,
  *   rttMilliseconds?: number, lossPercent?: number}} Peer
  * @typedef {{epoch?: string, members?: Member[], suspended?: {have: number, need: number}}} Room
- * @typedef {{activity: string, title?: string, participants: {name: string, label?: string}[]}} Session
+ * @typedef {{member: Member, label: string, programs: Member[], guests: string[]}} Person
+ * @typedef {{activity: string, title?: string}} Session
  * @typedef {{number: number, peer?: string, conditions?: string}} Fault
  * @typedef {{room: Room | null, sessions: Session[], invites: string[], faults?: {active: Fault[]}}} Status
  * @typedef {{value: unknown, author: string | null}} ConflictSide
@@ -47,29 +48,43 @@ function plot(peer, field, label, unit) {
       svg("path", { d: path.join("") })));
 }
 
+/** @param {Person} person */
+const isLeader = ({ member, programs }) => [member, ...programs].some((node) => node.isLeader);
+
+/** @param {Person} person */
+function companions({ programs, guests }) {
+  const count = programs.length === 1 ? "1 program" : `${programs.length} programs`;
+  return [...programs.length ? [count] : [], ...guests.map((name) => `guest ${name}`)].join(", ");
+}
+
 /**
- * @param {Member[]} members
+ * @param {Person[]} people
  * @param {Peer[]} peers
  */
-function drawGraph(members, peers) {
-  const others = members.filter(({ isLocal }) => !isLocal);
-  const shapes = members.map((member) => {
-    const angle = 2 * Math.PI * (others.indexOf(member) + 0.5) / others.length + Math.PI / 2;
-    const [x, y] = member.isLocal ? [0, 0] : [110 * Math.cos(angle), 72 * Math.sin(angle)];
-    const peer = peers.find(({ fingerprint }) => fingerprint === member.fingerprint);
+function drawGraph(people, peers) {
+  const others = people.filter(({ member }) => !member.isLocal);
+  const shapes = people.map((person) => {
+    const angle = 2 * Math.PI * (others.indexOf(person) + 0.5) / others.length + Math.PI / 2;
+    const [x, y] = person.member.isLocal ? [0, 0] : [105 * Math.cos(angle), 58 * Math.sin(angle)];
+    const peer = peers.find(({ fingerprint }) => fingerprint === person.member.fingerprint);
+    const name = `${isLeader(person) ? "★ " : ""}${person.label.slice(0, 20)}`;
     return [
       svg("line", { x2: x, y2: y, class: peer ? peer.state : "" }),
-      svg("circle", { cx: x, cy: y, r: 8, class: member.isLeader ? "leader" : "" }),
-      svg("text", { x, y: y + (y < -1 ? -13 : 22) }, `${member.isLeader ? "★ " : ""}${member.name.slice(0, 14)}`),
+      svg("circle", { cx: x, cy: y, r: 8, class: isLeader(person) ? "leader" : "" }),
+      svg("text", { x, y: y + (y < -1 ? -26 : 22) }, name,
+        svg("tspan", { x, dy: 13 }, companions(person).replace(/^(.{26}).{2,}/u, "$1…"))),
     ];
   });
   byId("graph", SVGElement).replaceChildren(...[0, 1, 2].flatMap((layer) => shapes.map((shape) => shape[layer])));
 }
 
-/** @param {Room} room */
-function noteLeader({ epoch, members = [], suspended }) {
-  const leader = members.find(({ isLeader }) => isLeader);
-  let text = leader ? `${leader.name} leads view ${epoch}` : "no leader";
+/**
+ * @param {Room} room
+ * @param {Person[]} people
+ */
+function noteLeader({ epoch, suspended }, people) {
+  const leader = people.find(isLeader);
+  let text = leader ? `${leader.label} leads view ${epoch}` : "no leader";
   if (suspended) text = `suspended: ${suspended.have} reachable, ${suspended.need} required`;
   if (!elections.length || elections[0].text !== text) {
     elections = [{ time: new Date().toLocaleTimeString(), text }, ...elections.slice(0, 6)];
@@ -78,34 +93,29 @@ function noteLeader({ epoch, members = [], suspended }) {
     "li", {}, html("span", { className: "muted" }, entry.time), ` ${entry.text}`));
 }
 
-/** @param {{status: Status, peers: Peer[]}} mesh */
-export function showMesh({ status, peers }) {
-  const room = status.room || {};
-  for (const list of [room.members || [], peers]) {
-    const names = list.map(({ name }) => name);
-    for (const member of list) {
-      if (names.indexOf(member.name) === names.lastIndexOf(member.name)) continue;
-      member.name += ` (${member.fingerprint.slice(0, 8)})`;
-    }
-  }
+/** @param {{status: Status, peers: Peer[], people: Person[], participants: string[][]}} mesh */
+export function showMesh({ status, peers, people, participants }) {
   if (status.invites.includes(invitation.slot)) invitation.wasOpen = true;
   else if (invitation.wasOpen) setText("invitation", "The invitation was used, or is no longer valid.");
   samples = [...samples.slice(1 - SAMPLES), peers];
-  drawGraph(room.members || [], peers);
-  noteLeader(room);
-  byId("links", HTMLElement).replaceChildren(...peers.map((peer) => {
+  drawGraph(people, peers);
+  noteLeader(status.room || {}, people);
+  const links = people.flatMap((person) => peers.filter(({ fingerprint }) => fingerprint === person.member.fingerprint)
+    .map((peer) => ({ person, peer })));
+  byId("links", HTMLElement).replaceChildren(...links.map(({ person, peer }) => {
     const state = peer.state === "connected" ? `direct, ${peer.address}` : peer.state;
-    const path = peer.via ? `relayed by ${peer.via}` : state;
-    return item(peer.name + (peer.isLeader ? " (leader)" : ""), path,
+    const details = [peer.via ? `relayed by ${peer.via}` : state, companions(person)].filter(Boolean);
+    return item(person.label + (isLeader(person) ? " (leader)" : ""), details.join(" · "),
       plot(peer, "rttMilliseconds", "RTT", "ms"), plot(peer, "lossPercent", "Loss", "%"));
   }));
-  const choices = [["All links", ""], ...peers.map(({ name, fingerprint }) => [name, fingerprint])];
+  const choices = [["All links", ""], ...links.map(({ person, peer }) => [person.label, peer.fingerprint])];
   renderList("fault-peer", choices, ([name, value]) => new Option(name, value));
   const faults = (status.faults ? status.faults.active : [])
     .map(({ peer, conditions }) => `${peer || "All links"}: ${conditions || "cut"}`);
   renderList("faults", faults, (text) => html("li", { className: "bad" }, text));
-  renderList("sessions", status.sessions, ({ activity, title, participants }) => item(
-    title || activityName(activity), participants.map((one) => one.label || one.name).join(", ") || "no participants"));
+  const sessions = status.sessions.map(({ activity, title }, index) => [
+    title || activityName(activity), participants[index].join(", ") || "no participants"]);
+  renderList("sessions", sessions, ([title, names]) => item(title, names));
 }
 
 /** @param {{activity: string, key: string, value: string}[]} values */

@@ -1,6 +1,6 @@
 // Chat and files, for the owner and guests alike.
-import { post, upload } from "./api.js";
-import { byId, handler, html, item, renderList, setText } from "./dom.js";
+import { post } from "./api.js";
+import { byId, handler, html, item, renderList, showError } from "./dom.js";
 
 /**
  * @typedef {{id: string, kind: string, from: string, text: string}} ChatLine
@@ -31,11 +31,20 @@ export function showChat(lines) {
 }
 
 /** @param {SharedFile} file */
-function fileControl({ id, name, bytes, bytesDone, isFolder, state }) {
-  if (isFolder) return html("small", {}, "Browsers cannot download folders");
-  if (state === "waiting") return html("small", {}, "Waiting for the sender");
-  if (state === "receiving") return html("progress", { max: bytes || 1, value: bytesDone });
-  const link = html("a", { href: `files/${id}`, download: name }, "Download");
+function fileControls({ id, name, bytes, bytesDone, isFolder, state }) {
+  if (state === "waiting" || state === "receiving") {
+    const cancel = handler(() => {
+      requested.delete(id);
+      return post("cancel", { file: id });
+    });
+    return [
+      state === "waiting" ? html("small", {}, "Waiting for the sender")
+        : html("progress", { max: bytes || 1, value: bytesDone }),
+      html("button", { onclick: cancel }, "Cancel"),
+    ];
+  }
+  const link = html("a", { href: `files/${id}`, download: isFolder ? `${name}.zip` : name },
+    isFolder ? "Download ZIP" : "Download");
   link.setAttribute("aria-label", `Download ${name}`);
   if (state !== "complete") {
     link.onclick = handler(() => {
@@ -45,15 +54,15 @@ function fileControl({ id, name, bytes, bytesDone, isFolder, state }) {
   } else if (requested.delete(id)) {
     link.click();
   }
-  return link;
+  return [link];
 }
 
 /** @param {SharedFile[]} files */
 export function showFiles(files) {
-  renderList("files", files, (file) => {
+  renderList("files", [...files].reverse(), (file) => {
     const failure = file.state === "failed" ? ` · failed${file.failure ? `: ${file.failure}` : ""}` : "";
     const sender = file.from || "an absent member";
-    return item(file.name, `${formatSize(file.bytes)} from ${sender}${failure}`, fileControl(file));
+    return item(file.name, `${formatSize(file.bytes)} from ${sender}${failure}`, ...fileControls(file));
   });
 }
 
@@ -61,23 +70,10 @@ const message = byId("message", HTMLInputElement);
 byId("say", HTMLFormElement).onsubmit = handler(async () => {
   const text = message.value;
   message.value = "";
+  const warning = setTimeout(showError, 6000, "your message is still on its way; if it stays so, close other tabs");
   const { missed } = await post("chat", { text }).catch((error) => {
     message.value = text + message.value;
     throw error;
-  });
+  }).finally(() => clearTimeout(warning));
   if (missed.length) throw new Error(`your message did not reach ${missed.join(", ")}`);
-});
-
-const picker = byId("upload", HTMLInputElement);
-byId("choose", HTMLElement).onclick = () => picker.click();
-picker.onchange = handler(async () => {
-  const files = [...picker.files || []];
-  picker.value = "";
-  try {
-    for (const file of files) {
-      await upload(file, (fraction) => setText("upload-status", `${file.name}: ${Math.floor(fraction * 100)} %`));
-    }
-  } finally {
-    setText("upload-status", "");
-  }
 });

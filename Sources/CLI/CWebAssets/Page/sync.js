@@ -8,6 +8,7 @@ import { nodeTime } from "./clock.js";
 
 // All limits are in seconds.
 const SEEK_ABOVE = 0.4;
+const ABANDON_ABOVE = 5;
 const CORRECT_ABOVE = 0.005;
 /** A display may have no refresh any nearer to a frame's time than this. */
 const HALF_REFRESH = 0.009;
@@ -61,9 +62,10 @@ export class Follower {
     if (video.readyState === 0 || Number.isNaN(target)) return;
     if (timeline.phase !== "running") return this.showFrame(target);
     this.pausedAt = NaN;
-    if (video.seeking || target >= video.duration) return;
     const error = (video.currentTime - target) / timeline.rate;
     const lead = this.seekSeconds * 1.5 + 0.1;
+    // A seek to a place that the group has left may never end.
+    if ((video.seeking && error > -ABANDON_ABOVE && error < lead + 1) || target >= video.duration) return;
     if (error < -SEEK_ABOVE || error > (video.paused ? lead + 1 : SEEK_ABOVE)) {
       // Seek ahead of the group, and wait for it there.
       video.pause();
@@ -80,7 +82,7 @@ export class Follower {
     const { video } = this;
     [this.seekStarted, this.frameTime] = [performance.now(), NaN];
     video.currentTime = time;
-    }
+  }
 
   watchFrames() {
     const { video } = this;

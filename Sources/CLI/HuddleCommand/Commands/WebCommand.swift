@@ -18,8 +18,9 @@ enum WebCommand {
             owner: WebEndpoint(loopbackPort: port),
             guests: guests,
             places: ControlSocketPath.places(),
+            downloads: DownloadFolder.of(nodeAt: socket),
             lifetime: .seconds(seconds)
-        )
+        ) { Terminal.log("huddle: \($0.printable)") }
         let ending: Ending = Ending()
         ending.followSignals()
         site.start(name: status.node.name) {

@@ -18,17 +18,19 @@ enum WatchCommand {
             nodeAt: plan.socket,
             usesItsRoom: plan.invitation == nil
         )
+        let screen: WatchScreen = WatchScreen(isJSON: plan.wantsJSON)
         let web: WebSite? = try guests.map { guests throws(Failure) in
             try WebSite(
                 socket: plan.invitation == nil ? plan.socket : nil,
                 owner: nil,
                 guests: guests,
-                places: ControlSocketPath.places()
-            )
+                places: ControlSocketPath.places(),
+                downloads: DownloadFolder.of(nodeAt: plan.socket)
+            ) { line in Task { @MainActor in screen.note(line) } }
         }
         let place = try await WatchRoom.enter(plan)
         do {
-            let watcher = try await Watcher(plan, place, web: web)
+            let watcher = try await Watcher(plan, place, screen: screen, web: web)
             let code = await watcher.run()
             await web?.stop()
             await place.node.stop()

@@ -1,3 +1,4 @@
+import Huddle
 import HuddleConsole
 import MeshPlayback
 import MeshTimeline
@@ -7,6 +8,8 @@ import MeshWire
 struct WatchNews {
     /// What participants are called.
     var names: [ParticipantID: String] = [:]
+    /// The participants that represent browsers, which are no viewers themselves.
+    var gateways: [ParticipantID: Participant] = [:]
     /// The copies that were compared already: by participant and item.
     private var compared: [ParticipantID: ItemID] = [:]
 
@@ -49,7 +52,8 @@ struct WatchNews {
         {
             lines += told(old.state.timeline(of: timeline.item), timeline, new.participant)
         }
-        for seat in new.state.seats where seat.participant != new.participant {
+        for seat in new.state.seats
+        where seat.participant != new.participant && gateways[seat.participant] == nil {
             let before = old?.state.seat(of: seat.participant)?.suspensions ?? []
             for suspension in seat.suspensions where !before.contains(suspension) {
                 guard let words = Self.told(suspension.reason) else { continue }

@@ -11,10 +11,10 @@ import MeshWire
 extension Watcher {
     /// Says where this is, and how others come here.
     func greet() async {
-        let others = await session.participants.filter { $0.node != place.node.id }
-        for participant in await session.participants {
-            news.names[participant.participantID] = participant.description
+        let others = await session.participants.filter {
+            $0.node != place.node.id && $0.profile.device != .server
         }
+        for participant in await session.participants { note(participant) }
         if !others.isEmpty {
             screen.say(
                 "\(Style.green("✓")) watching with "
@@ -95,6 +95,13 @@ extension Watcher {
     func followPeople() async {
         for await change in await session.participantChanges() {
             switch change {
+            // Browser guests are announced by their own names.
+            case .joined(let gateway) where gateway.profile.device == .server: note(gateway)
+            case .away(let gateway) where news.gateways[gateway.participantID] != nil,
+                .returned(let gateway) where news.gateways[gateway.participantID] != nil:
+                break
+            case .left(let gateway) where news.gateways[gateway.participantID] != nil:
+                news.gateways[gateway.participantID] = nil
             case .joined(let participant):
                 note(participant)
                 if participant.node != place.node.id { announce("\(participant) joined") }
@@ -116,6 +123,9 @@ extension Watcher {
 
     private func note(_ participant: Participant) {
         news.names[participant.participantID] = participant.description
+        if participant.profile.device == .server {
+            news.gateways[participant.participantID] = participant
+        }
     }
 
     // MARK: The line that changes
@@ -133,12 +143,22 @@ extension Watcher {
     /// Tells the others whether this player keeps up, and learns the same of theirs.
     func compareProgress() async {
         guard let own = view?.participant else { return }
-        let (board, isBehind): (Latest, Bool) = (session.latest("behind"), isBehind)
-        if isBehind != behind.contains(own) { try? await board.set(isBehind ? [1] : [0]) }
-        behind = Set(
-            await board.all.filter { $0.value == [1] }.map(\.participant.participantID)
-                + (isBehind ? [own] : [])
-        )
+        let board: Latest = session.latest("behind")
+        let lag: Lag? = host.isOutOfReach ? .outOfReach : isBehind ? .stalled : nil
+        if lag != lags[own] { try? await board.set([lag?.rawValue ?? 0]) }
+        if lag == .outOfReach, lags[own] != lag {
+            announce(
+                host.current.isStream
+                    ? "you are not where the others are, and this stream cannot seek there"
+                    : "the others are past the end of your copy"
+            )
+        }
+        var reported: [ParticipantID: Lag] = [:]
+        for (participant, value) in await board.all {
+            reported[participant.participantID] = value.first.flatMap(Lag.init)
+        }
+        reported[own] = lag
+        lags = reported
     }
 
     func showStatus(isFull: Bool) {
@@ -148,7 +168,8 @@ extension Watcher {
             state.duration > 0
             ? "\(clock(state.position)) / \(clock(state.duration))"
             : clock(state.position)
-        let phase = phase(view.timeline)
+        let group: (word: String, sign: String) = phase(view.timeline)
+        let phase = lags[view.participant] == .outOfReach ? (word: "detached", sign: "✗") : group
         let own = view.state.seat(of: view.participant).map { condition($0, view) } ?? "loading"
         var parts = [state.isSeeing ? "\(phase.sign) \(position)" : "✗"]
         if state.isSeeing, own != "ready" { parts.append("you: \(label(own))") }
@@ -157,10 +178,11 @@ extension Watcher {
         let members = view.state.seats.filter {
             $0.participant != view.participant && view.present.contains($0.participant)
         }
-        if let error = state.error, !members.isEmpty {
+        let viewers: [PlaybackSeat] = members.filter { news.gateways[$0.participant] == nil }
+        if let error = state.error, !viewers.isEmpty {
             parts.append("\(decimals(error.milliseconds, 1)) ms off")
         }
-        parts += members.map { seat in
+        parts += viewers.map { seat in
             let condition = condition(seat, view)
             let error =
                 state.error == nil || condition != "ready" ? nil : errors.others[seat.participant]
@@ -175,6 +197,7 @@ extension Watcher {
                 "participant": .string("\(view.participant)"),
                 "isLeader": .bool(leader == place.node.id),
                 "phase": .string(phase.word),
+                "groupPhase": .string(group.word),
                 "state": .string(own),
                 "position": .number(seconds(state.position)),
                 "duration": .number(seconds(state.duration)),
@@ -183,7 +206,10 @@ extension Watcher {
                 "members": .array(
                     members.map {
                         [
-                            "name": .string(news.name($0.participant)),
+                            "name": .string(
+                                news.gateways[$0.participant]?.description
+                                    ?? news.name($0.participant)
+                            ),
                             "state": .string(condition($0, view)),
                             "errorMilliseconds": errors.others[$0.participant]
                                 .map(JSON.milliseconds) ?? .null,
@@ -214,6 +240,7 @@ extension Watcher {
         case "aside": "suspended"
         case "elsewhere": "on another item"
         case "another copy": "different copy"
+        case "out of reach": "cannot follow"
         default: state
         }
     }
@@ -226,9 +253,10 @@ extension Watcher {
         default: return "aside"
         }
         guard seat.item == view.state.current else { return "elsewhere" }
+        if lags[seat.participant] == .outOfReach { return "out of reach" }
         if seat.ready == .zero { return "loading" }
         let own = view.state.seat(of: view.participant)?.card
         if own.map({ ItemMatch($0, seat.card) }) == .differs { return "another copy" }
-        return behind.contains(seat.participant) ? "stalled" : "ready"
+        return lags[seat.participant] == .stalled ? "stalled" : "ready"
     }
 }

@@ -33,7 +33,7 @@ final class Watcher {
     /// The failure that was shown last, which a retry does not show again.
     private var lastFailure: PlayerError?
     /// The viewers whose players do not keep up, by their own account.
-    var behind: Set<ParticipantID> = []
+    var lags: [ParticipantID: Lag] = [:]
     var errors = ReportedErrors()
     /// Shows the film to the desktop, once there is one.
     var desktop: Desktop?
@@ -55,9 +55,13 @@ final class Watcher {
     /// The page for browser guests, with `--web`.
     let web: WebSite?
 
-    init(_ plan: WatchPlan, _ place: WatchRoom, web: WebSite?) async throws(Failure) {
-        (self.plan, self.place, self.web) = (plan, place, web)
-        screen = WatchScreen(isJSON: plan.wantsJSON)
+    init(
+        _ plan: WatchPlan,
+        _ place: WatchRoom,
+        screen: WatchScreen,
+        web: WebSite?
+    ) async throws(Failure) {
+        (self.plan, self.place, self.web, self.screen) = (plan, place, web, screen)
         do {
             host = try PlayerHost(options: plan.player, settings: plan.settings)
         } catch {
@@ -174,6 +178,11 @@ final class Watcher {
             if !isSettled {
                 isSettled = true
                 await settle(view)
+            }
+            if let gateway = view.timeline?.originator.flatMap({ news.gateways[$0] }) {
+                news.names[gateway.participantID] = await GuestActions(in: session).actor(
+                    behind: gateway
+                )
             }
             for line in news.lines(from: old, to: view) where line != lastNews {
                 lastNews = line
@@ -440,6 +449,13 @@ final class Watcher {
             try? await Task.sleep(for: .milliseconds(100))
         }
     }
+}
+
+/// How a viewer's player differs from the group, as the viewers tell each other.
+enum Lag: UInt8 {
+    case stalled = 1
+    /// It cannot go where the group is: its source is not seekable, or its copy is too short.
+    case outOfReach
 }
 
 private final class SharedMeter: Sendable {

@@ -11,19 +11,20 @@ import MeshWire
 @MainActor
 final class PlaybackBridge {
     enum Command: Decodable, Sendable {
-        case play, pause
+        case play, pause, next, previous
         case seek(seconds: Double)
     }
 
-    private let spool: FileSpool
     private let feeds: [EventFeed]
     private var session: Session?
     private var view: PlaybackView?
-    private var film: (item: ItemID, media: BrowserFilm)?
+    private var film: (item: ItemID, media: BrowserFilm, server: RangeServer)?
     /// The current item, if nobody shares it.
     private var unshared: ItemID?
+    /// Withdraws the name of the guest who acted last.
+    private var attribution: Task<Void, any Error>?
 
-    init(spool: FileSpool, feeds: [EventFeed]) { (self.spool, self.feeds) = (spool, feeds) }
+    init(feeds: [EventFeed]) { self.feeds = feeds }
 
     /// Takes part for as long as somebody has a player, until the task is cancelled.
     func run(in room: Room) async {
@@ -38,25 +39,26 @@ final class PlaybackBridge {
         } while (try? await Task.sleep(for: .milliseconds(200))) != nil
     }
 
-    func resource(_ path: String, ofFilm id: String) throws(HTTPError) -> BrowserFilm.Resource {
+    func media(_ id: String) throws(HTTPError) -> BrowserFilm {
         guard let media = film?.media, media.id == id else {
             throw HTTPError(404, "that film is over")
         }
-        return try media.resource(path)
+        return media
     }
 
-    func perform(_ command: Command) async throws {
-        guard let view, let port = session?.playback, let timeline = view.timeline,
-            let clock = port.clock
+    /// Carries out the command of a guest, or of the host for `nil`.
+    func perform(_ command: Command, by guest: String?) async throws {
+        guard let view, let session, let timeline = view.timeline,
+            let clock = session.playback.clock
         else { throw HTTPError(409, "nothing is playing") }
-        var (action, intent): (PlaybackRules.Action, PlaybackOperation.Intent) =
-            (.playPause, .play(rate: nil, firstFrame: 0, isImmediate: false))
-        if case .pause = command {
-            intent = .pause(
-                itemTime: timeline.position(at: clock.session(at: SystemClock.now())),
-                snaps: true
-            )
-        } else if case .seek(let seconds) = command {
+        let (action, intent): (PlaybackRules.Action, PlaybackOperation.Intent)
+        switch command {
+        case .play:
+            (action, intent) = (.playPause, .play(rate: nil, firstFrame: 0, isImmediate: false))
+        case .pause:
+            let position: Int64 = timeline.position(at: clock.session(at: SystemClock.now()))
+            (action, intent) = (.playPause, .pause(itemTime: position, snaps: true))
+        case .seek(let seconds):
             let target: Double = min(
                 max(seconds * 1e9, 0),
                 Double(duration > 0 ? duration : 1 << 56)
@@ -64,11 +66,38 @@ final class PlaybackBridge {
             (action, intent) = (
                 .seek, .seek(itemTime: Int64(target), firstFrame: 0, isImmediate: false)
             )
+        case .next, .previous:
+            let step: Int = if case .next = command { 1 } else { -1 }
+            guard let entry = entry(step) else { throw HTTPError(409, "the playlist ends there") }
+            action = .item
+            intent = .item(
+                entry.item,
+                card: ItemCard(),
+                entry: entry.id,
+                startAt: 0,
+                isForAll: true
+            )
         }
         guard !view.state.rules.leadOnly.contains(action) else {
             throw HTTPError(403, "only the host controls playback")
         }
-        try await port.submit(intent, basedOn: view.position)
+        let actions: GuestActions = GuestActions(in: session)
+        attribution?.cancel()
+        attribution = Task {
+            try await Task.sleep(for: .seconds(2))
+            await actions.announce("")
+        }
+        await actions.announce(guest)
+        try await session.playback.submit(intent, basedOn: view.position)
+    }
+
+    /// The playlist's entry after or before the current one.
+    private func entry(_ step: Int) -> PlaylistEntry? {
+        guard let state = view?.state,
+            let index = state.playlist.firstIndex(where: { $0.id == state.currentEntry }),
+            state.playlist.indices.contains(index + step)
+        else { return nil }
+        return state.playlist[index + step]
     }
 
     private var duration: Int64 {
@@ -115,12 +144,12 @@ final class PlaybackBridge {
     }
 
     private func open(_ item: ItemID?, from films: SharedFilms) async {
-        if film?.item != item { await film.take()?.media.stop() }
+        if film?.item != item { film.take()?.media.stop() }
         guard film == nil, let item else { return }
-        if let shared = await films.film(for: item),
-            let media = try? await BrowserFilm(films.stream(shared), spool: spool)
+        if let shared = await films.film(for: item), let streams = try? await films.stream(shared),
+            let server = try? RangeServer(streams)
         {
-            film = (item, media)
+            film = (item, BrowserFilm(streams, urls: server.urls), server)
         }
         unshared = film == nil ? item : nil
     }
@@ -173,6 +202,8 @@ final class PlaybackBridge {
                 "duration": .number(Double(duration) / 1e9),
                 "mayPlay": .bool(!view.state.rules.leadOnly.contains(.playPause)),
                 "maySeek": .bool(!view.state.rules.leadOnly.contains(.seek)),
+                "mayChange": .bool(!view.state.rules.leadOnly.contains(.item)),
+                "hasPrevious": .bool(entry(-1) != nil), "hasNext": .bool(entry(1) != nil),
             ])
         }
         for feed in feeds { feed.publish("film", state) }

@@ -36,6 +36,7 @@ extension ContentStream {
             file: attachment.name,
             type: type,
             size: attachment.size,
+            version: String(attachment.content.words.0, radix: 16),
             for: request,
             read: read
         )

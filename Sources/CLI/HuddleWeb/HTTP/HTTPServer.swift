@@ -29,13 +29,16 @@ package final class HTTPServer {
             (self.read, self.socket) = (read, socket)
         }
 
-        /// Waits for the next bytes; returns `nil` after an error, or once the client has hung up.
+        /// Waits for the next bytes; returns none at the end, and `nil` after an error or a hang-up.
         func take(_ limit: Int, at offset: UInt64) -> ArraySlice<UInt8>? {
             while pending.isEmpty {
-                do { pending = try read(offset) ?? [] } catch { return nil }
-                if pending.isEmpty, waitReadable([socket], within: .milliseconds(10))[0] {
-                    return nil
+                let bytes: ArraySlice<UInt8>?
+                do { bytes = try read(offset) } catch { return nil }
+                if let bytes {
+                    pending = bytes
+                    break
                 }
+                if waitReadable([socket], within: .milliseconds(10))[0] { return nil }
             }
             defer { pending = pending.dropFirst(limit) }
             return pending.prefix(limit)
@@ -191,6 +194,8 @@ package final class HTTPServer {
             host: header("Host"),
             origin: header("Origin"),
             range: header("Range"),
+            ifRange: header("If-Range"),
+            modified: Int64(header("Huddle-Modified")),
             bodyBytes: header("Transfer-Encoding").isEmpty
                 ? UInt64(header("Content-Length")) ?? 0 : nil,
             client: unsafe huddle_http_client(connection)
@@ -213,7 +218,7 @@ package final class HTTPServer {
                         from: $0
                     )
                 }
-                return bytes.count
+                return bytes.isEmpty ? -1 : bytes.count
             },
             Unmanaged.passRetained(body).toOpaque(),
             { context in

@@ -7,7 +7,7 @@ import MeshStore
 ///
 /// The system calls are safe because they keep no pointer, and get buffers of the stated sizes.
 final class OpenFile: Sendable {
-    let descriptor: Int32
+    private let descriptor: Int32
 
     convenience init(reading path: FilePath) throws(Failure) {
         try self.init(path, flags: O_RDONLY)
@@ -41,10 +41,12 @@ final class OpenFile: Sendable {
         return buffer[..<count]
     }
 
+    func sync() throws(Failure) {
+        guard fsync(descriptor) == 0 else { throw Failure("file", systemMessage(errno)) }
+    }
+
     func write(_ bytes: [UInt8]) throws(Failure) {
         let code: Int32 = writeAll(bytes, to: descriptor)
-        guard code == 0 else {
-            throw Failure("file", "cannot store the file: \(systemMessage(code))")
-        }
+        guard code == 0 else { throw Failure("file", systemMessage(code)) }
     }
 }

@@ -31,7 +31,7 @@ final class GatewayNode {
         playback: PlaybackBridge
     ) async throws {
         var configuration: NodeConfiguration = NodeConfiguration(
-            name: SafeText.clean(name, toBytes: Profile.nameBytes - 4) + "-web",
+            name: SafeText.clean(name, toBytes: Profile.nameBytes - 4) + GuestList.gatewaySuffix,
             places: Places(below: "\(folder)/node")
         )
         (configuration.isEphemeral, configuration.device) = (true, .server)

@@ -65,13 +65,18 @@ final class NodeMonitor: Sendable {
                 films?.participants.contains(where: \.isPresent) == true,
                 ordering: .relaxed
             )
-            let people: [String] = (status.room?.members ?? []).filter(\.isPresent).flatMap {
-                ($0.owner == nil ? [$0.name] : []) + ($0.guests ?? []).map { "\($0) (guest)" }
+            let people: [Person] = Person.all(
+                among: (status.room?.members ?? []).filter(\.isPresent)
+            )
+            let names: [String] = people.map { person in
+                let guests: String = person.guests.joined(separator: ", ")
+                let noun: String = person.guests.count == 1 ? "guest" : "guests"
+                return person.label + (guests.isEmpty ? "" : " with \(noun) \(guests)")
             }
             let name: String? = status.room?.phase == .joined ? status.room?.name : nil
             feed.publish(
                 "room",
-                ["name": name.map(JSON.string) ?? .null, "people": JSON(encoding: people)]
+                ["name": name.map(JSON.string) ?? .null, "people": JSON(encoding: names)]
             )
             let files: FileList? = try? client.ask(.listFiles()).decode()
             feed.publish("files", .array((files?.files ?? []).map(describe)))
@@ -79,7 +84,14 @@ final class NodeMonitor: Sendable {
                 let peers: PeerList? = try? client.ask(.peers).decode()
                 feed.publish(
                     "mesh",
-                    ["status": JSON(encoding: status), "peers": JSON(encoding: peers?.peers ?? [])]
+                    [
+                        "status": JSON(encoding: status),
+                        "peers": JSON(encoding: peers?.peers ?? []),
+                        "people": JSON(encoding: Person.all(among: status.room?.members ?? [])),
+                        "participants": JSON(
+                            encoding: status.sessions.map { $0.names(among: people) }
+                        ),
+                    ]
                 )
                 if exchange(&applied, with: .some(status.room?.applied))
                     != .some(status.room?.applied)
@@ -93,7 +105,8 @@ final class NodeMonitor: Sendable {
 
     private func describe(_ file: FileInfo) -> JSON {
         .record([
-            "id": .string(file.id), "name": .string(file.name), "from": .string(file.from),
+            "id": .string(file.id), "name": .string(file.name),
+            "from": .string(file.label ?? file.from),
             "bytes": .count(file.bytes), "bytesDone": .count(file.bytesDone),
             "isFolder": .bool(file.files != nil), "state": .string(file.state.rawValue),
             "failure": isForOwner ? file.failure.map(JSON.string) : nil,
@@ -127,7 +140,10 @@ final class NodeMonitor: Sendable {
         while true {
             guard let reply = try client.nextEvent(within: .seconds(60)) else { continue }
             let event: ChatEvent = try reply.decode()
-            guard wantsHistory || event.isHistory != true else { continue }
+            // A person's programs come and go without that being news.
+            guard wantsHistory || event.isHistory != true,
+                event.isProgram != true || event.text != nil
+            else { continue }
             let line: JSON = [
                 "id": .string(randomToken()), "kind": .string(reply.header.event ?? ""),
                 "from": .string(event.label ?? event.from),

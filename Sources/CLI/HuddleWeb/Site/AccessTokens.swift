@@ -15,6 +15,8 @@ struct AccessTokens {
         /// The holder of the guest link, who may only load the page and join.
         case visitor
         case guest(String)
+
+        var guest: String? { if case .guest(let name) = self { name } else { nil } }
     }
 
     /// An open page is active at least every two seconds.

@@ -20,6 +20,7 @@ struct Actions: Sendable {
         case join(name: String)
         case chat(text: String)
         case fetch(file: String)
+        case cancel(file: String)
         case playback(command: PlaybackBridge.Command)
         case invite, clearFaults
         case setFault(conditions: String?, peer: String?)
@@ -28,7 +29,7 @@ struct Actions: Sendable {
         func isAllowed(for role: AccessTokens.Role) -> Bool {
             switch self {
             case .join: role == .visitor
-            case .chat, .fetch, .playback: role != .visitor
+            case .chat, .fetch, .cancel, .playback: role != .visitor
             case .invite, .clearFaults, .setFault, .revoke: role == .owner
             }
         }
@@ -38,6 +39,8 @@ struct Actions: Sendable {
     let access: SharedTokens
     let spool: FileSpool
     let playback: PlaybackBridge
+    /// Tells the host of a saved upload.
+    let log: @Sendable (String) -> Void
 
     func perform(_ name: String, _ body: [UInt8], as role: AccessTokens.Role) throws -> JSON {
         guard let fields = try? JSON(parsing: body),
@@ -60,7 +63,9 @@ struct Actions: Sendable {
         case .fetch(let id):
             if role != .owner { try spool.reserve(file(id).bytes, for: id) }
             try ask(.acceptFile(file: id))
-        case .playback(let command): try blocking { try await playback.perform(command) }
+        case .cancel(let id): try ask(.declineFile(file: id))
+        case .playback(let command):
+            try blocking { try await playback.perform(command, by: role.guest) }
         case .invite:
             let invite: InviteInfo = try ask(.openInvite()).decode()
             return [
@@ -81,42 +86,63 @@ struct Actions: Sendable {
         return [:]
     }
 
-    /// Sends an uploaded file to the room.
+    /// Saves an uploaded file and sends it to the room, whose members decide whether they store it.
     ///
-    /// The members' own policies decide whether they store it.
+    /// Once the file is saved, nothing fails, so that the page does not send it twice.
     func offer(_ upload: FileSpool.Upload, as role: AccessTokens.Role) throws -> JSON {
-        let reply: FileReply = try upload.finish {
-            try ask(.sendFile(path: $0.percentEncoded), within: .seconds(300)).decode()
-        }
-        // The list of files names only the node.
-        if role != .owner { _ = try? say("sent the file \(reply.file.name)", as: role) }
-        return ["id": .string(reply.file.id)]
+        let path: FilePath = try upload.save()
+        log("saved an upload\(role.guest.map { " from \($0) (guest)" } ?? "") as \(path)")
+        let request: Request = .sendFile(path: path.percentEncoded, guest: role.guest)
+        let reply: FileReply? = try? ask(request, within: .seconds(300)).decode()
+        return .record(["name": .string("\(path.name)"), "id": reply.map { .string($0.file.id) }])
     }
 
-    func openFile(_ id: String) throws -> (file: OpenFile, name: String) {
+    /// Serves a received file, or a folder as a ZIP archive that is made while it is sent.
+    func download(_ id: String, for request: HTTPRequest) throws -> HTTPResponse {
         let info: FileInfo = try file(id)
-        guard info.state == .complete, info.files == nil,
+        guard info.state == .complete,
             let path = info.encodedPath.map(FilePath.init(percentEncoded:))
                 ?? info.path.map({ FilePath($0) })
         else { throw HTTPError(409, "that file has not been received") }
+        guard info.files == nil else { return try archive(path, as: info.name) }
         let file: OpenFile = try OpenFile(reading: path)
         guard file.size == info.bytes else {
             throw HTTPError(410, "that file has changed since it was sent")
         }
-        return (file, info.name)
+        let attributes: FileAttributes = try FileAttributes(of: path)
+        return HTTPResponse(
+            file: info.name,
+            size: file.size,
+            version: "\(id)-\(attributes.seconds)-\(attributes.nanoseconds)",
+            for: request,
+            read: file.read
+        )
+    }
+
+    private func archive(_ folder: FilePath, as name: String) throws -> HTTPResponse {
+        // A name in a list is never taken for an option or an archive. bsdtar follows no link.
+        let options: [String] = [
+            "-c", "-f", "-", "-b", "1", "--format", "zip", "--options", "compression=store",
+            "-C", "\(folder.parent)", "--null", "-T", "-",
+        ]
+        guard let tool = try? Tool("bsdtar", options, input: folder.name.bytes + [0])
+        else { throw HTTPError(501, "the host needs bsdtar (libarchive-tools) to send a folder") }
+        return HTTPResponse(file: name + ".zip", type: "application/zip") { _ in
+            guard let bytes = try tool.read(within: .milliseconds(100)) else { return [] }
+            return bytes.isEmpty ? nil : bytes[...]
+        }
     }
 
     private func file(_ id: String) throws -> FileInfo {
-        let list: FileList = try ask(.listFiles()).decode()
-        guard let file = list.files.first(where: { $0.id == id }) else {
+        let list: FileList = try ask(.listFiles(ids: [id])).decode()
+        guard let file = list.files.last, file.isWithdrawn != true else {
             throw HTTPError(404, "there is no such file")
         }
         return file
     }
 
     private func say(_ text: String, as role: AccessTokens.Role) throws -> ChatReceipt {
-        let guest: String? = if case .guest(let name) = role { name } else { nil }
-        return try ask(.sendChat(text: text, guest: guest)).decode()
+        try ask(.sendChat(text: text, guest: role.guest)).decode()
     }
 
     @discardableResult

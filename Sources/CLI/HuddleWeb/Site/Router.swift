@@ -68,7 +68,9 @@ final class Router: Sendable {
         let client: String =
             role == nil || role == .visitor ? "\(request.client) \(role == nil)" : token
         let isRead: Bool = ["GET", "HEAD"].contains(request.method)
-        try limiter.withLock { try $0.charge(isRead ? 1 : 20, to: client) }
+        let isUpload: Bool =
+            route.count == 2 && route[0] == "upload" && role != nil && role != .visitor
+        try limiter.withLock { try $0.charge(isRead ? 1 : isUpload ? 4 : 20, to: client) }
         try endpoint.checkOrigin(of: request)
         guard let role else { throw Self.invalidLink }
         if isRead {
@@ -94,8 +96,12 @@ final class Router: Sendable {
                 }
             }
         }
-        if route.count == 2, route[0] == "upload", role != .visitor {
-            let upload: FileSpool.Upload = try actions.spool.beginUpload(name: route[1], size: size)
+        if isUpload {
+            let upload: FileSpool.Upload = try actions.spool.beginUpload(
+                name: route[1],
+                size: size,
+                modified: request.modified
+            )
             return .upload(
                 write: upload.write,
                 finish: finish { try self.actions.offer(upload, as: $0) }
@@ -150,24 +156,14 @@ final class Router: Sendable {
                 [feed = actions.monitor.feed] _ in
                 ArraySlice(feed.events(after: &sent).utf8)
             }
-        case ("files", 2):
-            let (file, name): (OpenFile, String) = try actions.openFile(route[1])
-            return HTTPResponse(file: name, size: file.size, for: request, read: file.read)
+        case ("upload", 3):
+            // A browser does not show the refusal of a request whose body it is still sending.
+            try actions.spool.checkUpload(name: route[2], size: UInt64(route[1]) ?? .max)
+            return HTTPResponse(json: [:])
+        case ("files", 2): return try actions.download(route[1], for: request)
         case ("film", 3):
-            switch try blocking({ [actions] in
-                try await actions.playback.resource(route[2], ofFilm: route[1])
-            }) {
-            case .stream(let stream, let type): return stream.response(to: request, type: type)
-            case .file(let file, let type):
-                return HTTPResponse(
-                    file: route[2],
-                    type: type,
-                    size: file.size,
-                    for: request,
-                    read: file.read
-                )
-            case .preparing(let fraction): return HTTPResponse(202, json: .number(fraction))
-            }
+            return try blocking { [actions] in try await actions.playback.media(route[1]) }
+                .response(to: request, path: route[2])
         default: throw HTTPError(404, "there is no such page")
         }
     }

@@ -3,7 +3,7 @@ package import Huddle
 package import HuddleConsole
 import HuddleControl
 import MeshNet
-import MeshStore
+package import MeshStore
 import MeshWire
 import Synchronization
 
@@ -19,6 +19,7 @@ package final class WebSite {
     private let spool: FileSpool
     private let playback: PlaybackBridge
     private let host: NodeMonitor
+    private let feeds: [EventFeed]
     private let gatewaySocket: String
     private var owner: Listener?
     private var guests: Listener?
@@ -30,22 +31,26 @@ package final class WebSite {
     /// Starts to listen.
     ///
     /// `socket` is the control socket of the host's node, which the owner's page shows.
+    /// Uploads are saved in `downloads`, and `onUpload` gets a sentence about each.
     package init(
         socket: String?,
         owner: WebEndpoint?,
         guests: WebEndpoint?,
         places: Places,
-        lifetime: Duration = .seconds(12 * 3600)
+        downloads: FilePath,
+        lifetime: Duration = .seconds(12 * 3600),
+        onUpload: @escaping @Sendable (String) -> Void
     ) throws(Failure) {
         (self.lifetime, access, spool) = (
-            lifetime, SharedTokens(lifetime: lifetime), FileSpool(in: places)
+            lifetime, SharedTokens(lifetime: lifetime), FileSpool(in: places, downloads: downloads)
         )
         gatewaySocket = "\(places.runtime)/web-\(getpid()).sock"
         host = NodeMonitor(socket: socket ?? "", isForOwner: true)
         let guestMonitor: NodeMonitor = NodeMonitor(socket: gatewaySocket, isForOwner: false)
-        playback = PlaybackBridge(spool: spool, feeds: [host.feed, guestMonitor.feed])
-        self.owner = try listen(at: owner, host)
-        self.guests = try listen(at: guests, guestMonitor)
+        feeds = [host.feed, guestMonitor.feed]
+        playback = PlaybackBridge(feeds: feeds)
+        self.owner = try listen(at: owner, host, log: onUpload)
+        self.guests = try listen(at: guests, guestMonitor, log: onUpload)
         if socket != nil { host.start() }
         if guests != nil { guestMonitor.start() }
     }
@@ -103,23 +108,29 @@ package final class WebSite {
         try? await Task.sleep(for: .seconds(2))
     }
 
+    /// Tells the pages that the host has quit, and leaves the room.
     package func stop() async {
+        for feed in feeds { feed.publish("isOver", true) }
+        let delivery: Task<Void, Never> = Task { try? await Task.sleep(for: .milliseconds(200)) }
         supervisor?.cancel()
         await supervisor?.value
         await gateway.take()?.stop()
         spool.folder.remove()
+        await delivery.value
     }
 
     private func listen(
         at endpoint: WebEndpoint?,
-        _ monitor: NodeMonitor
+        _ monitor: NodeMonitor,
+        log: @escaping @Sendable (String) -> Void
     ) throws(Failure) -> Listener? {
         guard let endpoint else { return nil }
         let actions: Actions = Actions(
             monitor: monitor,
             access: access,
             spool: spool,
-            playback: playback
+            playback: playback,
+            log: log
         )
         let router: Router = Router(endpoint, actions: actions)
         let server: HTTPServer = try endpoint.listen { router.handle($0) }

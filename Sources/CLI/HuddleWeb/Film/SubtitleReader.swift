@@ -1,0 +1,125 @@
+import Huddle
+import HuddleConsole
+import Synchronization
+
+/// Gives a film's subtitles as SubRip or WebVTT in UTF-8.
+///
+/// Its methods block the connection's thread, and run one helper at a time.
+final class SubtitleReader: Sendable {
+    /// An embedded track is read in parts of this many seconds, because it is spread over the whole film.
+    static let partSeconds: Int = 30
+    /// A part also has the lines that began this many seconds before it.
+    private static let overlap: Int = 10
+    private static let cacheBytes: Int = 32 << 20
+
+    private let cache: Mutex<[(key: String, text: [UInt8])]> = Mutex([])
+
+    /// Reads a subtitle file in any common character set; `url` is the same file for ffmpeg.
+    func file(_ stream: ContentStream, url: String) throws -> [UInt8] {
+        try cached(url) {
+            let bytes: [UInt8] = try Self.contents(of: stream)
+            let charset: String? = Self.charset(of: bytes)
+            let name: String = stream.attachment.name.lowercased()
+            guard name.hasSuffix(".srt") || name.hasSuffix(".vtt") else {
+                // ffmpeg recognizes UTF-16 by itself.
+                let options: [String] =
+                    charset.flatMap { $0.hasPrefix("UTF") ? nil : ["-sub_charenc", $0] } ?? []
+                return try Tool("ffmpeg", url: url, inputOptions: options, ["-f", "srt", "pipe:1"])
+                    .readAll()
+            }
+            guard let charset else { return bytes }
+            let converter: Tool? = try? Tool(
+                "iconv",
+                ["-c", "-f", charset, "-t", "UTF-8"],
+                input: bytes
+            )
+            return (try? converter?.readAll()) ?? bytes
+        }
+    }
+
+    /// Reads one part of an embedded track, with the film's own timestamps.
+    func part(_ number: Int, of track: Int, url: String, probe: FilmProbe) throws -> [UInt8] {
+        try cached("\(track)/\(number)") {
+            let start: Double = Double(number * Self.partSeconds - Self.overlap)
+            let end: Double = probe.origin + Double((number + 1) * Self.partSeconds + 2)
+            // ffmpeg would read on to the next line, which may be an hour away. So it also lists the
+            // packets of another track, which show how far it has come.
+            let clock: Int = (probe.preferredAudio ?? probe.video)?.index ?? track
+            let options: String =
+                "-map 0:\(track) -flush_packets 1 -f srt pipe:1 "
+                + "-map 0:\(clock) -c copy -flush_packets 1 -f framecrc pipe:1"
+            let tool: Tool = try Tool(
+                "ffmpeg",
+                url: url,
+                inputOptions: probe.seekOptions(to: start),
+                options.split(separator: " ").map(String.init)
+            )
+            var sorter: LineSorter = LineSorter()
+            _ = try tool.readAll { sorter.take($0) > end }
+            return sorter.text
+        }
+    }
+
+    /// Separates subtitles from the packet list of ffmpeg's `framecrc` format.
+    private struct LineSorter {
+        private(set) var text: [UInt8] = []
+        private var rest: [UInt8] = []
+        private var tick: Double = 0
+        private var time: Double = -.infinity
+
+        /// Returns the time of the latest packet.
+        mutating func take(_ bytes: [UInt8]) -> Double {
+            let lines: [ArraySlice<UInt8>] = (rest + bytes)
+                .split(separator: 0x0a, omittingEmptySubsequences: false)
+            rest = Array(lines.last ?? [])
+            for line in lines.dropLast() {
+                let fields: [Double?] = line.split { ", /".utf8.contains($0) }.prefix(4).map {
+                    Double(String(decoding: $0, as: UTF8.self))
+                }
+                if line.starts(with: "#tb 0:".utf8), fields.count == 4 {
+                    tick = (fields[2] ?? 0) / (fields[3] ?? 1)
+                } else if line.starts(with: "0, ".utf8), fields.count == 4, let ticks = fields[1] {
+                    time = ticks * tick
+                } else if line.first != 0x23 || time.isFinite {
+                    text += line + [0x0a]
+                }
+            }
+            return time
+        }
+    }
+
+    private func cached(_ key: String, _ make: () throws -> [UInt8]) throws -> [UInt8] {
+        try cache.withLock { cache in
+            if let known = cache.first(where: { $0.key == key }) { return known.text }
+            let text: [UInt8] = try make()
+            cache = cache.suffix(63) + [(key, text)]
+            while cache.reduce(0, { $0 + $1.text.count }) > Self.cacheBytes { cache.removeFirst() }
+            return text
+        }
+    }
+
+    private static func contents(of stream: ContentStream) throws -> [UInt8] {
+        var (bytes, waits): ([UInt8], Int) = ([], 0)
+        while bytes.count < stream.attachment.size {
+            if let more = try stream.read(at: UInt64(bytes.count)) {
+                bytes += more
+                continue
+            }
+            waits += 1
+            guard waits < 3000 else { throw HTTPError(503, "the subtitles do not arrive") }
+            _ = waitReadable([], within: .milliseconds(10))
+        }
+        return bytes
+    }
+
+    /// The name of a text's character set for iconv, or `nil` for UTF-8.
+    private static func charset(of bytes: [UInt8]) -> String? {
+        if bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff]) {
+            return "UTF-16"
+        }
+        guard String(validating: bytes, as: UTF8.self) == nil else { return nil }
+        let answer: [UInt8] = (try? Tool("uchardet", [], input: bytes).readAll()) ?? []
+        let name: String = String(decoding: answer.prefix { $0 != 0x0a }, as: UTF8.self)
+        return name.isEmpty || name.hasPrefix("unknown") ? "WINDOWS-1252" : name
+    }
+}

@@ -1,0 +1,82 @@
+import Glibc
+import Huddle
+import HuddleConsole
+import MeshNet
+import MeshWire
+import Synchronization
+
+/// A helper program that runs at low priority, and only as fast as its output is read.
+///
+/// It is killed when this object goes.
+final class Tool: Sendable {
+    private let program: String
+    private let process: ChildProcess
+    private let output: Int32
+    private let exitCode: Mutex<Int32?> = Mutex(nil)
+
+    init(_ program: String, _ arguments: [String], input: [UInt8] = []) throws(Failure) {
+        let source: (reading: Int32, writing: Int32) = try makePipe()
+        defer { close(source.reading) }
+        onThread {
+            writeAll(input, to: source.writing)
+            close(source.writing)
+        }
+        let sink: (reading: Int32, writing: Int32) = try makePipe()
+        defer { close(sink.writing) }
+        do {
+            process = try ChildProcess.start(
+                arguments,
+                program: program,
+                environment: ["LC_ALL=C.UTF-8"]
+                    + wholeEnvironment().filter {
+                        !$0.lowercased().hasPrefix("http_proxy=") && !$0.hasPrefix("LC_ALL=")
+                    },
+                input: source.reading,
+                output: .descriptor(sink.writing),
+                errors: .nothing
+            )
+        } catch {
+            close(sink.reading)
+            throw error
+        }
+        (self.program, output) = (program, sink.reading)
+        setpriority(__priority_which_t(PRIO_PGRP.rawValue), id_t(process.id), 10)
+    }
+
+    deinit {
+        close(output)
+        guard exitCode.withLock({ $0 == nil }) else { return }
+        process.signal(SIGKILL)
+        onThread { [process] in while process.reap() == nil { usleep(10_000) } }
+    }
+
+    /// Returns some output, none if there is none in time, or `nil` after a successful end.
+    func read(within timeout: Duration) throws(HTTPError) -> [UInt8]? {
+        guard waitReadable([output], within: timeout)[0] else { return [] }
+        if let bytes = readSome(output, limit: 65_536), !bytes.isEmpty { return bytes }
+        let code: Int32? = exitCode.withLock { code in
+            code = code ?? process.reap()
+            return code
+        }
+        guard let code else {
+            usleep(1000)
+            return []
+        }
+        guard code == 0 else { throw HTTPError(422, "\(program) has failed on the host") }
+        return nil
+    }
+
+    /// Returns the output up to its end, or up to the piece for which `isEnough` is true.
+    func readAll(until isEnough: ([UInt8]) -> Bool = { _ in false }) throws(HTTPError) -> [UInt8] {
+        let deadline: Instant = SystemClock.now() + .seconds(50)
+        var all: [UInt8] = []
+        while let bytes = try read(within: .milliseconds(100)) {
+            all += bytes
+            if isEnough(bytes) { break }
+            guard SystemClock.now() < deadline, all.count <= 64 << 20 else {
+                throw HTTPError(503, "\(program) does not finish on the host")
+            }
+        }
+        return all
+    }
+}
