@@ -127,9 +127,13 @@ struct EverydayFilesTests {
         try room[0].shell(
             """
             echo tea | tee gone note >open; huddle send note --to bob --no-wait
-            huddle send gone open --no-wait; huddle files rm gone; huddle down; huddle up --detach --loopback
+            huddle send gone --no-wait; huddle files rm gone; huddle send open --no-wait
             """
         )
+        for _ in 1...2 {
+            try room[0].shell("huddle down; huddle up --detach --loopback")
+            try room[0].eventually("huddle files >list && grep open list && grep note list")
+        }
         for home in room.homes.dropFirst() { try home.shell("huddle up --detach --loopback") }
         try room[1].eventually("huddle files get note open")
         try room[2].eventually("huddle files get open")

@@ -13,8 +13,12 @@ package struct FormerOffers: Sendable {
 
     /// Returns `nil` if there were none.
     init?(of node: NodeID, in state: RecoveredState?, _ membership: MembershipID) {
-        let room: RoomState? = state?.committedMachine() as? RoomState
-        guard let session = room?.session(SessionID(standing: FileSharing.sessionName)) else {
+        func stored(committedOnly: Bool) -> RoomSession? {
+            let room: RoomState? = state?.machine(committedOnly: committedOnly) as? RoomState
+            return room?.session(SessionID(standing: FileSharing.sessionName))
+        }
+        // The stored commit index can lag behind an acknowledged offer. The entries after it can also end the session.
+        guard let session = stored(committedOnly: false) ?? stored(committedOnly: true) else {
             return nil
         }
         (self.membership, sessionStart) = (membership, session.startedAt)

@@ -100,10 +100,10 @@ package struct RecoveredState: Sendable {
     /// The kind that the recovering process must have, so that it inherits the stored vote.
     package var kind: ProcessKind { ProcessKind(incarnation: header.incarnation) }
 
-    /// Returns the state that the committed entries lead to; their signatures are not checked again.
-    package func committedMachine() -> any StateMachine {
+    /// Returns the state that all entries lead to, or those known as committed; checks no signatures.
+    package func machine(committedOnly: Bool) -> any StateMachine {
         var replica: Replica = replica
-        for entry in log.entries where entry.position.index <= header.commit {
+        for entry in log.entries where !committedOnly || entry.position.index <= header.commit {
             _ = replica.apply(entry) { _ in true }
         }
         return replica.machine
