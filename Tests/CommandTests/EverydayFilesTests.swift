@@ -74,6 +74,19 @@ struct EverydayFilesTests {
         try room[0].eventually("! find . -name n.txt | grep .")
     }
 
+    @Test("a signal ends the reading of a pipe, and nothing is offered")
+    func interruptedPipe() throws {
+        let room = try Household(["ada"])
+        let code = try room[0].shell(
+            """
+            mkfifo fifo; "$(command -v huddle)" send - --name half <fifo &
+            exec 3>fifo; seq 100000 >&3; kill $!; wait $! || echo $?
+            """
+        )
+        #expect(code == "143\n")
+        #expect(try room[0].shell("find . -name half; huddle files").hasPrefix("no files"))
+    }
+
     @Test(
         arguments: [
             (#"XDG_DOWNLOAD_DIR="$HOME/a \"b\"""#, #"/h/a "b""#),

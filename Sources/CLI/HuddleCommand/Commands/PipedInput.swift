@@ -32,6 +32,10 @@ struct PipedInput {
         let file: FileHandle = try FileHandle(forWritingTo: URL(filePath: "\(path)"))
         var size: UInt64 = 0
         while true {
+            let isReadable: Bool = waitReadable([0], within: .milliseconds(100))[0]
+            // Ctrl-C also stops the writer, and the end of its output must not pass for a whole file.
+            try Signals.check()
+            guard isReadable else { continue }
             guard let bytes = readSome(0, limit: 65_536) else {
                 throw Failure("file", "cannot read the input: \(systemMessage(errno))", exit: 2)
             }
