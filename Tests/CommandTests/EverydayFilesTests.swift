@@ -58,6 +58,19 @@ struct EverydayFilesTests {
         )
     }
 
+    @Test(
+        "a folder that could not be written is forgotten, and paths are read as a shell completes them"
+    )
+    func folders() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell("mkdir d; echo tea | tee note >d/f; huddle send --no-wait d note")
+        try room[1].eventually("huddle files | grep note")
+        #expect(try room[1].run("files", "get", "note", "--into", "/proc").code == 1)
+        #expect(try room[1].shell("huddle files get note").hasSuffix("\(received)/note\n"))
+        let saved = try room[1].shell("huddle files get d/ --into ./in/")
+        #expect(saved.hasSuffix("/in/d\n") && !saved.contains("/./"))
+    }
+
     @Test("a pipe is sent to the XDG download folder, and its copy goes with the offer")
     func pipe() throws {
         let room = try Household(["ada", "bob"])

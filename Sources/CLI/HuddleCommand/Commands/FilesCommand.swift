@@ -35,9 +35,8 @@ enum FilesCommand {
                 continue
             }
             let reason: String = "cannot receive \(file.name): \(file.failure ?? "it was declined")"
-            failures.append(
-                Failure("file", reason, hint: "run 'huddle files get \(file.id)' to continue")
-            )
+            let again: String = "huddle files get \(file.id)" + (folder == nil ? "" : " --into DIR")
+            failures.append(Failure("file", reason, hint: "run '\(again)' to continue"))
         }
         for failure in failures.dropLast() { Terminal.log("huddle: \(failure.message.printable)") }
         if let failure = failures.last { throw failure }
@@ -67,7 +66,7 @@ enum FilesCommand {
         _ invocation: Invocation,
         _ client: ControlClient
     ) throws(Failure) -> (names: [String], folder: String?) {
-        let into: String? = invocation.value("--into").map { FilePath(argument: $0).percentEncoded }
+        let into: String? = invocation.value("--into").map { directory($0).percentEncoded }
         let mayEndInFolder: Bool =
             words.count == 2 && into == nil && !["rm", "decline"].contains(verb)
         guard mayEndInFolder || words.isEmpty else { return (words, into) }
@@ -78,7 +77,7 @@ enum FilesCommand {
             }
             return (wanted.map(\.id), into)
         }
-        let folder: FilePath = FilePath(argument: words[1])
+        let folder: FilePath = directory(words[1])
         let isFolder: Bool =
             if case .directory? = try? folder.resolved().kind() { true } else { false }
         let first: String = listed.first { $0.id == words[0] }?.name ?? words[0]
@@ -90,6 +89,12 @@ enum FilesCommand {
             listed.contains { $0.id == words[1] || $0.name == words[1] }
             || !words[1].contains("/") && !suffixes[0].isEmpty && suffixes[0] == suffixes[1]
         return isOffer && !isFolder ? (words, nil) : ([words[0]], folder.percentEncoded)
+    }
+
+    /// Returns the absolute path that an argument names, without `.` components or a final slash.
+    private static func directory(_ argument: String) -> FilePath {
+        let parts: [ArraySlice<UInt8>] = FilePath(argument: argument).bytes.split(separator: 0x2f)
+        return FilePath([0x2f] + parts.filter { $0 != [0x2e] }.joined(separator: [0x2f]))
     }
 
     private static func progress(of files: [FileInfo]) -> FileBatch.Progress {

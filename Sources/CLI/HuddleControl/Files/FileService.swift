@@ -349,7 +349,11 @@ actor FileService {
         {
             return await describe(offer, recipientList())
         }
-        let target: FilePath = folder ?? (isComplete ? path?.parent : path) ?? policy.folder
+        // A folder in which a transfer could not even start is not tried again.
+        let part: FilePath? = records[offer]?.part.map(FilePath.init(percentEncoded:))
+        let isBegun: Bool = records[offer]?.state != .failed || (try? part?.kind()) != nil
+        let former: FilePath? = isComplete ? path?.parent : isBegun ? path : nil
+        let target: FilePath = folder ?? former ?? policy.folder
         do {
             try target.createDirectories()
         } catch {

@@ -62,7 +62,7 @@ struct OfferList {
     func find(_ text: String, own: NodeID? = nil) throws(ControlFailure) -> Offer {
         var matches: [Offer] = current.filter { $0.id == text }
         if matches.isEmpty {
-            let named: [Offer] = current.filter { $0.name == text }
+            let named: [Offer] = current.filter { $0.name == text || $0.name + "/" == text }
             if let newest = named.last(where: { $0.sender != own }) ?? named.last { return newest }
             matches = current.filter { text.count >= 3 && $0.id.hasPrefix(text) }
         }
