@@ -381,8 +381,8 @@ let commandTable: [CommandSpecification] = [
             "'get' receives files and shows the progress; 'accept' does so in the background. "
                 + "'decline' refuses or cancels them, and 'rm' withdraws them from the room for "
                 + "everyone. A name stands for its newest offer. Existing files are never overwritten.",
-            "'get ID DIR' is short for 'get ID --into DIR', unless DIR is no existing folder and "
-                + "names an offer or has the first one's extension.",
+            "'get ID DIR' is short for 'get ID --into DIR'. A second word that names an offer, or "
+                + "has the first one's extension, counts as a file unless such a folder exists.",
         ],
         examples: [
             "huddle files list", "huddle files get a.jpg b.jpg", "huddle files get --all --into .",
