@@ -59,7 +59,8 @@ struct NotificationTests {
             press Accept; soon '[ -e "Downloads/Huddle/<b>" -a -e Downloads/Huddle/two ] && grep closed shown'
             offer three; soon 'grep "a file: three" shown'
             press Decline; soon 'huddle files | grep "three.*declined"'
-            echo invite; soon 'grep "guest invites you: Chess" shown'
+            echo invite; until [ -e posted -o ! -e script ]; do sleep 0.05; done; SECONDS=0
+            soon 'grep "guest invites you: Chess" shown'
             press Accept; soon 'huddle notices | grep "Chess.*answered"'
             """
         try Self.service.write(
@@ -79,6 +80,7 @@ struct NotificationTests {
             in: joined,
             on: guest
         )
+        try room[1].shell("touch posted")
         let outcome = run.finish()
         await guest.stop()
         #expect(outcome.code == 0, "\(outcome.errors)")
