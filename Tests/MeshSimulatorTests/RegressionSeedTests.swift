@@ -47,6 +47,7 @@ struct RegressionSeedTests {
                 92_223_332
             ),
             ("a member is still leaving after the heal", .engine, 30_512_255),
+            ("a hung member's last report stretches the timeouts", .engine, 30_513_290),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

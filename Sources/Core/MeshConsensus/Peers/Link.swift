@@ -54,9 +54,9 @@ struct Link: Sendable {
         return detector.recordPacket(now: now)
     }
 
-    /// Discounts the silence so far, because this process was paused.
+    /// Discounts the silence so far and the last disk report, because this process was paused.
     mutating func resume(now: Instant) {
-        lastHeard = now
+        (lastHeard, diskDelay) = (now, .zero)
         path.resume(now: now)
         detector.resume(now: now)
     }
