@@ -37,5 +37,7 @@ struct DownloadQueue {
     /// Takes a download out of the queue, unless it has started.
     mutating func cancel(_ offer: Offer) { queued.removeAll { $0.key == offer.key } }
 
+    mutating func cancelAll() { queued = [] }
+
     mutating func didFinish(_ offer: Offer) { running[offer.key] = nil }
 }

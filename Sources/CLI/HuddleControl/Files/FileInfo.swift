@@ -73,7 +73,7 @@ extension FileInfo {
         (files, self.isLocal) = (offer.attachment.fileCount, isLocal)
         (from, label) = (sender.name, sender.label)
         (state, bytesDone) = (progress.state, progress.bytes)
-        path = record?.path.map { FilePath(percentEncoded: $0).description }
+        path = record?.location?.description
         (failure, notes) = (record?.failure, record?.notes)
         if path.map({ FilePath($0).percentEncoded }) != record?.path { encodedPath = record?.path }
     }

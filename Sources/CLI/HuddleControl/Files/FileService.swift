@@ -1,11 +1,10 @@
-import Foundation
 import Huddle
 import MeshContent
 import MeshNet
 import MeshStore
 import MeshWire
 
-/// Sends files to the room, and receives those that the user accepts.
+/// Follows the room's offers, and answers the requests about files.
 actor FileService {
     private typealias Record = TransferRecords.Record
 
@@ -16,22 +15,18 @@ actor FileService {
     private let names: NameService
     nonisolated let policy: AcceptPolicy
     private let log: @Sendable (String) -> Void
-    private var records: TransferRecords
+    private let records: TransferRecords
+    private let downloader: Downloader
     private var joining: Task<FileSharing, any Error>?
     private var joined: FileSharing?
     /// Until when a send waits for the other members to join.
     private var joinDeadline: Instant = .zero
     private var offers: OfferList = OfferList()
     private var reports: ProgressReports = ProgressReports()
-    private var queue: DownloadQueue = DownloadQueue()
-    private var downloads: [String: Task<Void, Never>] = [:]
+    private var alerts: OfferAlerts = OfferAlerts()
     private let maker: OfferMaker = OfferMaker()
     /// Whether this node's progress may differ from its report.
     private var isReportDue: Bool = false
-    /// The offers that the user has not been alerted to.
-    private var arrivals: [Offer] = []
-    /// How many offers were waiting at the last alert.
-    private var alertedCount: Int = 0
 
     nonisolated var unownedExecutor: UnownedSerialExecutor {
         unsafe loop.asUnownedSerialExecutor()
@@ -45,7 +40,8 @@ actor FileService {
     ) {
         (self.node, loop, self.policy, self.log) = (node, node.loop, policy, log)
         self.names = names
-        records = TransferRecords(in: node.configuration.places)
+        let records: TransferRecords = TransferRecords(in: node.configuration.places, log: log)
+        (self.records, downloader) = (records, Downloader(records: records, log: log))
     }
 
     // MARK: The session
@@ -73,6 +69,7 @@ actor FileService {
                     guard let room = await node.room else { throw HuddleError.noRoom }
                     let sharing: FileSharing = try await FileSharing(Self.sessionName, in: room)
                     (joined, joinDeadline) = (sharing, SystemClock.now() + .seconds(2))
+                    downloader.didJoin(sharing)
                     Task { await follow(sharing) }
                     return sharing
                 } catch {
@@ -88,7 +85,7 @@ actor FileService {
         let tasks: [Task<Void, Never>] =
             [
                 Task { await report(sharing) }, Task { await prune(sharing) },
-                Task { await restore(sharing) },
+                Task { await seeder(sharing).restoreOffers() },
             ]
             + (0..<ProgressReports.pageCount).map { page in
                 Task { await receiveReports(page: page, sharing) }
@@ -104,19 +101,17 @@ actor FileService {
             if removed.isEmpty { records.expire(keeping: offers.current) }
             isReportDue = true
         }
-        for task in tasks + downloads.values { task.cancel() }
-        for offer in offers.update([]).removed { queue.cancel(offer) }
+        for task in tasks { task.cancel() }
+        downloader.didLeave()
+        _ = offers.update([])
         (joining, joined, reports) = (nil, nil, ProgressReports())
         flush()
         // A member that was out of reach for too long has to join again.
         if await node.room != nil { _ = try? await self.sharing() }
     }
 
-    /// Makes this node's recent offers again if their session has ended while no member was running.
-    private func restore(_ sharing: FileSharing) async {
-        await sharing.restoreOffers { [records] in
-            records[Offer($0)].map { $0.state == .complete && !$0.isOld } == true
-        }
+    private func seeder(_ sharing: FileSharing) -> Seeder {
+        Seeder(records: records, sharing: sharing)
     }
 
     private func take(_ offer: Offer, _ people: RecipientList, _ sharing: FileSharing) {
@@ -127,17 +122,17 @@ actor FileService {
             let name: FileName = FileName(untrusted: offer.name, isFolder: false)
             let path: FilePath = policy.folder / name.fitted()
             Task {
-                let isSaved: Bool = (try? await serve(offer, from: path, sharing)) != nil
+                let isSaved: Bool = (try? await seeder(sharing).serve(offer, from: path)) != nil
                 guard offers.current.contains(where: { $0.key == offer.key }) else { return }
                 guard isSaved else { return announce(offer, people) }
-                save(Record(state: .complete, path: path.percentEncoded), for: offer)
+                records.set(Record(state: .complete, path: path.percentEncoded), for: offer)
             }
         case nil: announce(offer, people)
-        case .receiving?: enqueue(offer)
+        case .receiving?: downloader.resume(offer, on: self)
         case .complete?:
-            guard let path = records[offer]?.path.map(FilePath.init(percentEncoded:)) else { break }
+            guard let path = records[offer]?.location else { break }
             Task {
-                do { try await serve(offer, from: path, sharing) } catch {
+                do { try await seeder(sharing).serve(offer, from: path) } catch {
                     if offer.sender == node.id { fail(offer, error) }
                 }
             }
@@ -152,9 +147,9 @@ actor FileService {
         log(
             "\(sender) sent \(offer.name) (\(offer.attachment.size) bytes)\(advice)"
         )
-        if policy.mode == .all { download(offer, into: policy.folder) }
-        if policy.mode == .none { return save(Record(state: .declined), for: offer) }
-        arrivals.append(offer)
+        if policy.mode == .all { downloader.start(offer, into: policy.folder, on: self) }
+        if policy.mode == .none { return records.set(Record(state: .declined), for: offer) }
+        alerts.add(offer)
     }
 
     private func forget(_ offer: Offer, _ people: RecipientList) {
@@ -165,10 +160,9 @@ actor FileService {
         {
             offers.remember(outcome)
         }
-        queue.cancel(offer)
-        downloads[offer.key]?.cancel()
+        downloader.cancel(offer)
         reports.forget(offer)
-        save(nil, for: offer)
+        records.set(nil, for: offer)
     }
 
     // MARK: Periodic work
@@ -184,22 +178,22 @@ actor FileService {
     private func report(_ sharing: FileSharing) async {
         while (try? await Task.sleep(for: .milliseconds(offers.current.isEmpty ? 250 : 100))) != nil
         {
-            startDownloads()
+            downloader.startQueued(on: self)
             flush()
-            for (content, error) in await sharing.failures {
-                for offer in offers.current
-                where offer.attachment.content == content && offer.sender == node.id
-                    && records[offer]?.state == .complete
-                {
-                    fail(offer, error)
-                }
+            for (offer, error) in await seeder(sharing).failures(among: { ownOffers }) {
+                fail(offer, error)
+            }
+            if [records.takeNews(), downloader.takeProgress()].contains(true) {
+                isReportDue = true
             }
             // A program fetches files for others, so no sender waits for it.
             guard !node.configuration.isEphemeral, exchange(&isReportDue, with: false) else {
                 continue
             }
             let incoming: [Offer] = offers.current.filter { $0.sender != node.id }
-            for (page, bytes) in reports.changedPages(incoming.map { ($0, state(of: $0)) }) {
+            for (page, bytes) in reports.changedPages(
+                incoming.map { ($0, downloader.state(of: $0)) }
+            ) {
                 do {
                     try await sharing.session.latest("progress-\(page)").set(bytes)
                     reports.didPublish(bytes, page: page)
@@ -225,34 +219,22 @@ actor FileService {
     private func expendableOffer() async -> Offer? {
         let revoked: Set<NodeID> = await node.revokedKeys
         if let offer = offers.current.first(where: { revoked.contains($0.sender) }) { return offer }
-        let own: [Offer] = offers.current.filter { $0.sender == node.id }
-        let limit: (own: Int, all: Int) = FileSharing.offerLimit
-        for (list, limit) in [(own, limit.own), (offers.current, limit.all)]
-        where list.count > limit * 3 / 4 {
-            let people: RecipientList = await recipientList()
-            if let offer = list.first(where: { isFinished($0, people, ignoringAbsent: false) }) {
-                return offer
-            }
-            guard list.count >= limit * 15 / 16 else { continue }
-            if let offer = list.first(where: { isFinished($0, people, ignoringAbsent: true) }) {
-                return offer
-            }
-        }
-        return nil
+        let quota: OfferQuota = OfferQuota(offers.current, of: node.id)
+        guard quota.needsRoom else { return nil }
+        let people: RecipientList = await recipientList()
+        return quota.expendable { isFinished($0, people, ignoringAbsent: $1) }
     }
 
     private func isFinished(_ offer: Offer, _ people: RecipientList, ignoringAbsent: Bool) -> Bool {
         var entries: [NodeID: ProgressReports.Entry] = reports.entries(for: offer)
-        if !node.configuration.isEphemeral { entries[node.id] = state(of: offer) }
+        if !node.configuration.isEphemeral { entries[node.id] = downloader.state(of: offer) }
         return people.isFinished(offer, reports: entries, ignoringAbsent: ignoringAbsent)
     }
 
     /// Returns the offers that have arrived and all that await a decision, if either has changed.
     func takeArrivals() async -> (arrived: [OfferSummary], waiting: [OfferSummary])? {
-        let (new, waiting): ([Offer], [Offer]) = (exchange(&arrivals, with: []), undecided)
-        guard exchange(&alertedCount, with: waiting.count) != waiting.count || !new.isEmpty else {
-            return nil
-        }
+        let waiting: [Offer] = undecided
+        guard let new = alerts.take(waiting: waiting.count) else { return nil }
         return await (summarize(new), summarize(waiting))
     }
 
@@ -262,6 +244,8 @@ actor FileService {
         guard !waiting.isEmpty else { return nil }
         return await Status.Offers(count: waiting.count, newest: summarize(waiting.suffix(3)))
     }
+
+    private var ownOffers: [Offer] { offers.current.filter { $0.sender == node.id } }
 
     private var undecided: [Offer] {
         offers.current.filter { $0.sender != node.id && records[$0] == nil }
@@ -289,11 +273,11 @@ actor FileService {
         } catch {
             throw OfferMaker.failure(error, sending: path)
         }
-        var record: Record = completed(made.path, made.source)
+        var record: Record = records.makeComplete(made.path, made.source)
         if path.parent.parent == node.configuration.places.outgoing {
             record.part = path.parent.percentEncoded
         }
-        save(record, for: made.offer)
+        records.set(record, for: made.offer)
         flush()
         // The members join the session of the room's first file by themselves.
         while SystemClock.now() < joinDeadline, await isAwaitingMembers(sharing.session) {
@@ -312,7 +296,7 @@ actor FileService {
         let (limit, deadline): (Int, Instant) = (
             FileSharing.offerLimit.own, SystemClock.now() + .seconds(5)
         )
-        while offers.current.count(where: { $0.sender == node.id }) >= limit {
+        while ownOffers.count >= limit {
             guard SystemClock.now() < deadline, await expendableOffer() != nil else {
                 throw JournalError.quotaExceeded(used: limit, limit: limit)
             }
@@ -342,37 +326,30 @@ actor FileService {
         guard offer.sender != node.id else {
             throw ControlFailure.request("\(offer.name) was sent by this node")
         }
-        let path: FilePath? = records[offer]?.path.map(FilePath.init(percentEncoded:))
-        let isComplete: Bool = records[offer]?.state == .complete
-        if isComplete, let path, folder ?? path.parent == path.parent,
-            (try? await serve(offer, from: path, sharing())) != nil
+        if records[offer]?.state == .complete, let path = records[offer]?.location,
+            folder ?? path.parent == path.parent,
+            (try? await seeder(sharing()).serve(offer, from: path)) != nil
         {
             return await describe(offer, recipientList())
         }
-        // A folder in which a transfer could not even start is not tried again.
-        let part: FilePath? = records[offer]?.part.map(FilePath.init(percentEncoded:))
-        let isBegun: Bool = records[offer]?.state != .failed || (try? part?.kind()) != nil
-        let former: FilePath? = isComplete ? path?.parent : isBegun ? path : nil
-        let target: FilePath = folder ?? former ?? policy.folder
+        let target: FilePath = folder ?? downloader.formerFolder(of: offer) ?? policy.folder
         do {
             try target.createDirectories()
         } catch {
             throw ControlFailure("file", "cannot receive \(offer.name): \(error)")
         }
-        download(offer, into: target)
+        downloader.start(offer, into: target, on: self)
         flush()
         return await describe(offer, recipientList())
     }
 
     func decline(_ text: String) async throws -> FileInfo {
         let offer: Offer = try offers.find(text, own: node.id)
-        queue.cancel(offer)
-        downloads[offer.key]?.cancel()
-        await downloads[offer.key]?.value
+        await downloader.cancel(offer)?.value
         guard offer.sender != node.id, records[offer]?.state != .complete else {
             throw ControlFailure.request("this node already has \(offer.name)")
         }
-        save(Record(state: .declined), for: offer)
+        records.set(Record(state: .declined), for: offer)
         flush()
         return await describe(offer, recipientList())
     }
@@ -388,77 +365,12 @@ actor FileService {
         return info
     }
 
-    // MARK: Transfers
+    // MARK: Results
 
-    private func serve(_ offer: Offer, from path: FilePath, _ sharing: FileSharing) async throws {
-        let source: FileSource = try await records.source(at: path, index: records[offer]?.index)
-        try await sharing.serve(offer.attachment, from: source)
-    }
-
-    private func note(_ update: TransferProgress, of offer: Offer) {
-        queue.note(update, of: offer)
-        isReportDue = true
-    }
-
-    private func download(_ offer: Offer, into folder: FilePath) {
-        guard downloads[offer.key] == nil, let joined else { return }
-        let part: String = joined.partPath(of: offer.attachment, in: folder).percentEncoded
-        save(Record(state: .receiving, path: folder.percentEncoded, part: part), for: offer)
-        enqueue(offer)
-    }
-
-    private func enqueue(_ offer: Offer) {
-        queue.add(offer)
-        startDownloads()
-    }
-
-    private func startDownloads() {
-        while let joined, let offer = queue.next() {
-            downloads[offer.key] = Task {
-                await fetch(offer, joined)
-                downloads[offer.key] = nil
-                queue.didFinish(offer)
-                startDownloads()
-            }
-        }
-    }
-
-    private func fetch(_ offer: Offer, _ sharing: FileSharing) async {
-        guard let folder = records[offer]?.path.map(FilePath.init(percentEncoded:)) else { return }
-        do {
-            let delivery: PartialFile.Delivery = try await sharing.download(
-                offer.attachment,
-                into: folder
-            ) { update in
-                Task { await self.note(update, of: offer) }
-            }
-            var record: Record = completed(delivery.path, delivery.source)
-            record.notes = delivery.notes.isEmpty ? nil : delivery.notes
-            save(record, for: offer)
-            flush()
-            for line in ["received \(delivery.path)"] + delivery.notes { log(line) }
-        } catch JournalError.sessionInvalidated, JournalError.removed {
-            return
-        } catch {
-            if !Task.isCancelled { fail(offer, error) }
-        }
-    }
-
-    private func completed(_ path: FilePath, _ source: FileSource) -> Record {
-        var record: Record = Record(state: .complete, path: path.percentEncoded)
-        do { record.index = try records.storeIndex(of: source) } catch {
-            log("\(path.name) cannot be served after a restart: \(error.localizedDescription)")
-        }
-        return record
-    }
-
+    /// Records that an offer of this node cannot be served, and withdraws it unless a member has it all.
     private func fail(_ offer: Offer, _ error: any Error) {
-        guard var record = records[offer] else { return }
-        (record.state, record.failure) = (.failed, "\(error)")
-        save(record, for: offer)
-        log("cannot \(offer.sender == node.id ? "send" : "receive") \(offer.name): \(error)")
-        guard offer.sender == node.id else { return }
-        // Nobody can complete it. The delay lets a waiting 'huddle send' read the reason.
+        guard records.fail(offer, toDo: "send", error) else { return }
+        // The delay lets a waiting 'huddle send' read the reason.
         Task {
             try? await Task.sleep(for: .seconds(2))
             if reports.entries(for: offer).values.contains(where: { $0.state == .complete }) {
@@ -468,25 +380,8 @@ actor FileService {
         }
     }
 
-    private func save(_ record: Record?, for offer: Offer) {
-        records.set(record, for: offer.key)
-        isReportDue = true
-    }
-
     /// Writes the decisions that are not stored yet.
-    func flush() {
-        do { try records.flush() } catch {
-            log("cannot save the list of transfers: \(error.localizedDescription)")
-        }
-    }
-
-    private func state(of offer: Offer) -> ProgressReports.Entry {
-        let state: FileState = records[offer]?.state ?? .offered
-        guard state == .receiving, let update = queue.progress(of: offer) else {
-            return (state, state == .complete ? offer.attachment.size : 0)
-        }
-        return (update.phase == .blocked ? .waiting : .receiving, update.bytesDone)
-    }
+    func flush() { records.flush() }
 
     private func recipientList() async -> RecipientList {
         await RecipientList(in: joined?.session, of: node, directory: names.directory())
@@ -497,7 +392,7 @@ actor FileService {
             offer,
             from: people.sender(of: offer),
             isLocal: offer.sender == node.id,
-            progress: state(of: offer),
+            progress: downloader.state(of: offer),
             record: records[offer]
         )
         if info.isLocal {

@@ -14,7 +14,9 @@ extension Places {
 }
 
 /// What this node has decided about each transfer, kept in a JSON file so that a restart resumes it.
-struct TransferRecords {
+///
+/// Confined to the actor that owns it.
+final class TransferRecords {
     struct Record: Codable {
         var state: FileState
         /// Percent-encoded: the file once it is complete, and before that its folder.
@@ -28,19 +30,24 @@ struct TransferRecords {
         /// The name of the file that holds a folder's index.
         var index: String?
 
+        var location: FilePath? { path.map(FilePath.init(percentEncoded:)) }
+
         /// Whether it is dropped, with its partial download, when its offer is not listed.
         var isOld: Bool { -date.timeIntervalSinceNow > 7 * 86_400 }
     }
 
     private let file: URL
     private let indexes: FilePath
+    private let log: @Sendable (String) -> Void
     private var records: [String: Record]
     /// The records as members of a JSON object, so that a change encodes only its own.
     private var encoded: [String: Data] = [:]
     private var hasChanges: Bool = false
+    private var hasNews: Bool = false
 
     /// Also deletes the input that interrupted runs of `huddle send -` have left.
-    init(in places: Places) {
+    init(in places: Places, log: @escaping @Sendable (String) -> Void) {
+        self.log = log
         file = URL(filePath: "\(places.transfers)")
         indexes = FilePath(places.state + "/transfers")
         records =
@@ -56,8 +63,26 @@ struct TransferRecords {
 
     subscript(offer: Offer) -> Record? { records[offer.key] }
 
+    /// Returns whether a record was set since the last call.
+    func takeNews() -> Bool { exchange(&hasNews, with: false) }
+
+    func set(_ record: Record?, for offer: Offer) {
+        set(record, for: offer.key)
+        hasNews = true
+    }
+
+    /// Records and logs why this node cannot `action` an offer; returns `false` if it has no record.
+    @discardableResult
+    func fail(_ offer: Offer, toDo action: String, _ error: any Error) -> Bool {
+        guard var record = self[offer] else { return false }
+        (record.state, record.failure) = (.failed, "\(error)")
+        set(record, for: offer)
+        log("cannot \(action) \(offer.name): \(error)")
+        return true
+    }
+
     /// Deletes the files that no record names any more.
-    mutating func set(_ record: Record?, for key: String) {
+    private func set(_ record: Record?, for key: String) {
         let old: Record? = exchange(&records[key], with: record)
         (encoded[key], hasChanges) = (nil, hasChanges || old != nil || record != nil)
         if let part = old?.part, !records.values.contains(where: { $0.part == part }) {
@@ -67,7 +92,7 @@ struct TransferRecords {
     }
 
     /// Forgets the old transfers that are not listed.
-    mutating func expire(keeping listed: [Offer]) {
+    func expire(keeping listed: [Offer]) {
         let keys: Set<String> = Set(listed.map(\.key))
         for (key, record) in records where !keys.contains(key) && record.isOld {
             set(nil, for: key)
@@ -75,7 +100,27 @@ struct TransferRecords {
     }
 
     /// Writes the changes.
-    mutating func flush() throws {
+    func flush() {
+        do { try write() } catch {
+            log("cannot save the list of transfers: \(error.localizedDescription)")
+        }
+    }
+
+    /// Returns the record of a complete file or folder, and stores a folder's index for it.
+    func makeComplete(_ path: FilePath, _ source: FileSource) -> Record {
+        var record: Record = Record(state: .complete, path: path.percentEncoded)
+        do { record.index = try storeIndex(of: source) } catch {
+            log("\(path.name) cannot be served after a restart: \(error.localizedDescription)")
+        }
+        return record
+    }
+
+    /// Where the index of a complete folder is.
+    func indexFile(of offer: Offer) -> URL? {
+        self[offer]?.index.map { URL(filePath: "\(indexes)/\($0)") }
+    }
+
+    private func write() throws {
         guard exchange(&hasChanges, with: false) else { return }
         for (key, record) in records where encoded[key] == nil {
             encoded[key] = try JSONEncoder().encode([key: record]).dropFirst().dropLast()
@@ -89,8 +134,7 @@ struct TransferRecords {
         try text.write(to: file, options: .atomic)
     }
 
-    /// Stores the index of a folder, and returns its name for a record.
-    func storeIndex(of source: FileSource) throws -> String? {
+    private func storeIndex(of source: FileSource) throws -> String? {
         guard let index = source.index else { return nil }
         let name: String = UUID().uuidString
         try FileManager.default.createDirectory(
@@ -100,13 +144,5 @@ struct TransferRecords {
         )
         try Data(index).write(to: URL(filePath: "\(indexes)/\(name)"), options: .atomic)
         return name
-    }
-
-    /// Opens a complete file or folder in order to serve it again.
-    @concurrent
-    func source(at path: FilePath, index: String?) async throws -> FileSource {
-        guard let index else { return try FileSource(path, isPlain: true) }
-        let bytes: Data = try Data(contentsOf: URL(filePath: "\(indexes)/\(index)"))
-        return try FileSource(path, index: Array(bytes))
     }
 }
