@@ -182,4 +182,25 @@ struct DamagedDiskTests {
         try room[0].shell("rm stall")
         try room[0].eventually("huddle values get topic | grep -x tea")
     }
+
+    @Test(
+        "a damaged list is reported and kept",
+        arguments: [
+            ("state/huddle/transfers.json", "truncate -s 20"),
+            ("state/huddle/transfers.json", "truncate -s 0"),
+            ("state/huddle/offers", "echo rubbish >"),
+            ("state/huddle/participants", "echo rubbish >>"),
+            ("data/huddle/known-keys", "echo rubbish >>"),
+        ]
+    )
+    func damagedList(file: String, damage: String) throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell(
+            "echo x >note; huddle send note --no-wait; huddle down; \(damage) \(file); cp \(file) copy"
+        )
+        #expect(try room[0].shell("\(Self.up) 2>&1").contains("\(file).damaged"))
+        try room[0].shell("huddle status | grep damaged; huddle down; cmp copy \(file).damaged")
+        try room[0].shell("grep 'seen bob' data/huddle/known-keys")
+        #expect(try !room[0].shell("\(Self.up) 2>&1").contains("damaged"))
+    }
 }

@@ -167,6 +167,70 @@ struct EverydayFilesTests {
         #expect(try room[2].run("files", "get", "note").code == 2)
     }
 
+    @Test("a stop or a crash while offers are restored loses none", arguments: [true, false])
+    func interruptedRestore(isCrash: Bool) throws {
+        let room = try Household(["ada"])
+        let count = "$(huddle files | grep -c ' f[0-9]')"
+        try room[0].shell(
+            """
+            for number in $(seq 130); do echo $number >f$number; done
+            huddle send f* --no-wait; huddle down; huddle up --detach --loopback
+            """
+        )
+        try room[0].eventually("[ \(count) -gt 0 ]")
+        if isCrash { try room.kill() } else { try room[0].shell("huddle down") }
+        try room.start()
+        try room[0].eventually("[ \(count) = 130 ] && ! [ -e state/huddle/offers ]")
+    }
+
+    @Test("offers that wait to be restored stay in their room")
+    func otherRoom() throws {
+        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "majority"])
+        try room[0].shell("echo x | tee secret >note; huddle send secret --no-wait")
+        try room.kill()
+        try room[0].shell(
+            """
+            huddle up --detach --loopback; huddle down; [ -e state/huddle/offers ]
+            rm -r state/huddle/rooms; huddle up --detach --loopback --room other
+            huddle send note --no-wait; huddle down; huddle up --detach --loopback
+            """
+        )
+        try room[0].eventually("! [ -e state/huddle/offers ] && huddle files | grep note")
+        #expect(try !room[0].shell("huddle files").contains("secret"))
+    }
+
+    @Test("after a long stop of all members, offers return and nothing is received twice")
+    func longStop() throws {
+        let room = try Household(["ada", "bob"], options: ["--accept", "all"])
+        try room[0].shell("echo tea >note; huddle send note --to bob")
+        try room.kill()
+        // Format 2 dates each record.
+        for home in room.homes {
+            try home.shell(#"sed -i 's/"state":/"date":1,&/' state/huddle/transfers.json"#)
+        }
+        try room[0].shell("huddle up --detach --loopback")
+        try room[0].eventually("huddle files | grep note")
+        try room[1].shell("huddle up --detach --loopback --accept all")
+        try room[1].eventually("huddle files | grep 'note.*saved as'")
+        #expect(try room[1].shell("ls \(received)") == "note\n")
+    }
+
+    @Test("a partial download is deleted once its offer has been missing for a week")
+    func expiry() throws {
+        let room = try Household(["ada"])
+        try room[0].shell(
+            """
+            huddle down; touch old.part new.part; echo x >note
+            printf '{"a":{"state":"receiving","part":"%s","unlistedSince":1},
+                "b":{"state":"receiving","part":"%s","date":1}}' $PWD/old.part $PWD/new.part \\
+                >state/huddle/transfers.json
+            huddle up --detach --loopback; huddle send note --no-wait
+            """
+        )
+        try room[0].eventually("! [ -e old.part ]")
+        #expect(try room[0].shell("huddle down >/dev/null; ls *.part") == "new.part\n")
+    }
+
     @Test("a removed member's offers end")
     func removal() throws {
         let room = try Household(["ada", "bob", "cy"])

@@ -214,6 +214,9 @@ extension Node {
     /// The other damage to the room's files that was found since the start.
     package var storageNotes: [String] { storage.notes }
 
+    /// Adds a message to ``storageNotes``.
+    package func noteDamage(_ message: String) { storage.note(message) }
+
     /// Whether this node has no vote of its own, because its stored state may be outdated.
     package var isStale: Bool { engine.isStale }
 

@@ -64,7 +64,7 @@ public actor Node {
     /// The way into a room that is under way.
     var entering: (request: RequestID, kind: RoomEntry)?
     var entryTask: Task<Event?, Never>?
-    /// This node's file offers in the room that it has resumed, until they are checked.
+    /// This node's file offers in the room that it has resumed, until they are restored.
     package internal(set) var formerOffers: FormerOffers?
     var departure: Departure?
     var stopTask: Task<Void, Never>?

@@ -82,6 +82,9 @@ package actor ControlServer {
     /// Begins to accept.
     package func start() throws(ControlFailure) {
         try listen()
+        for message in names.damage + [files.damage].compactMap(\.self) {
+            node.assumeIsolated { $0.noteDamage(message) }
+        }
         watch { await $0.followRoom() }
         watch { await $0.followNotices() }
         watch { await $0.probes.run() }

@@ -115,7 +115,7 @@ extension ByteWriter {
         write(entry.metadataRoot)
     }
 
-    mutating func write(_ record: JournalRecord) {
+    package mutating func write(_ record: JournalRecord) {
         write(record.entry)
         write(record.author)
         write(record.node)
@@ -140,7 +140,7 @@ extension ByteReader {
 
     /// Reads a record of a snapshot or a patch, whose entry must be inside its limits.
     @_lifetime(self: copy self)
-    mutating func readJournalRecord() throws(WireError) -> JournalRecord {
+    package mutating func readJournalRecord() throws(WireError) -> JournalRecord {
         let start = offset
         let record = JournalRecord(
             entry: try readJournalEntry(),

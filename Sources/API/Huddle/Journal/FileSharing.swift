@@ -87,14 +87,19 @@ package struct FileSharing: Sendable {
     }
 
     /// Makes the offers again that ended with their session while this node was stopped.
-    package func restoreOffers(where isWanted: (Attachment) -> Bool) async {
-        let lost: [JournalRecord] = await node.withHub(of: session.key) { _, node in
-            node.formerOffers.take()?
-                .lost(by: node.state(of: session.key), in: session.key.membership) ?? []
+    ///
+    /// After an error, the next call or start continues with the remaining ones.
+    package func restoreOffers(where isWanted: (Attachment) -> Bool) async throws(JournalError) {
+        let lost: [JournalRecord]? = await node.withHub(of: session.key) { _, node in
+            node.state(of: session.key).flatMap {
+                node.formerOffers?.lost(by: $0, in: session.key.membership)
+            }
         }
+        guard let lost else { return }
         for record in lost where isWanted(Attachment(record, of: session.id)) {
-            _ = try? await operations.submit(record.entry, on: node)
+            _ = try await operations.submit(record.entry, on: node)
         }
+        await node.withHub(of: session.key) { _, node in node.formerOffers.take()?.discard() }
     }
 
     /// Removes an offer, and waits long enough for the next removal to be within the leader's limit.

@@ -93,8 +93,16 @@ extension Node {
         let membership: MembershipID = membership
         roomName = record.name
         storage.record = record
-        formerOffers =
-            configuration.remembersOffers ? FormerOffers(of: id, in: state, membership) : nil
+        if configuration.remembersOffers {
+            formerOffers = FormerOffers(
+                of: id,
+                in: state,
+                room: record.secret.room,
+                membership,
+                folder: configuration.places.state,
+                warn: storage.note
+            )
+        }
         switch await enter(.resuming, { .resumeRoom($0, record, state: state) }) {
         case .joined?: return Room(node: self, name: record.name, membership: membership)
         case .joinFailed(_, .evicted)?: return nil

@@ -62,6 +62,9 @@ final class RoomStorage {
         schedule = { disk.enqueue(isWrite: $0, on: loop, $1) }
     }
 
+    /// Adds a message to ``notes``.
+    func note(_ damage: String) { health.note(damage) }
+
     private func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
 
     /// Waits for the operations so far, unless the disk hangs.

@@ -19,7 +19,7 @@ final class Downloader {
 
     func didJoin(_ sharing: FileSharing) { self.sharing = sharing }
 
-    /// Stops all downloads, because their session has ended. Their records stay.
+    /// Stops all downloads and keeps their records, because their session has ended.
     func didLeave() {
         for task in tasks.values { task.cancel() }
         queue.cancelAll()

@@ -14,6 +14,8 @@ actor FileService {
     private nonisolated let loop: EventLoop
     private let names: NameService
     nonisolated let policy: AcceptPolicy
+    /// A message for the user if the list of transfers was damaged.
+    nonisolated let damage: String?
     private let log: @Sendable (String) -> Void
     private let records: TransferRecords
     private let downloader: Downloader
@@ -41,6 +43,7 @@ actor FileService {
         (self.node, loop, self.policy, self.log) = (node, node.loop, policy, log)
         self.names = names
         let records: TransferRecords = TransferRecords(in: node.configuration.places, log: log)
+        damage = records.damage
         (self.records, downloader) = (records, Downloader(records: records, log: log))
     }
 
@@ -98,7 +101,9 @@ actor FileService {
             for offer in added where !revoked.contains(offer.sender) {
                 take(offer, people, sharing)
             }
-            if removed.isEmpty { records.expire(keeping: offers.current) }
+            if removed.isEmpty, await node.formerOffers == nil {
+                records.expire(keeping: offers.current)
+            }
             isReportDue = true
         }
         for task in tasks { task.cancel() }

@@ -25,10 +25,13 @@ struct Seeder {
         }
     }
 
-    /// Makes this node's recent offers again if their session has ended while no member was running.
+    /// Makes this node's offers again if their session has ended while no member was running.
+    ///
+    /// It keeps trying, because the room may be full or unable to commit.
     func restoreOffers() async {
-        await sharing.restoreOffers {
-            records[Offer($0)].map { $0.state == .complete && !$0.isOld } == true
+        let isWanted: (Attachment) -> Bool = { records[Offer($0)]?.state == .complete }
+        while (try? await sharing.restoreOffers(where: isWanted)) == nil {
+            guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }
         }
     }
 

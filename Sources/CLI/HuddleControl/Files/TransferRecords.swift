@@ -24,18 +24,21 @@ final class TransferRecords {
         /// The partial download or the copy of a pipe, percent-encoded; it is deleted with the record.
         var part: String?
         var failure: String?
-        var date: Date = Date()
+        /// When this node first found that its offer is not listed.
+        var unlistedSince: Date?
         /// What the disk could not store as it was sent.
         var notes: [String]?
         /// The name of the file that holds a folder's index.
         var index: String?
 
         var location: FilePath? { path.map(FilePath.init(percentEncoded:)) }
-
-        /// Whether it is dropped, with its partial download, when its offer is not listed.
-        var isOld: Bool { -date.timeIntervalSinceNow > 7 * 86_400 }
     }
 
+    /// How long a record and its partial download wait for their offer to be listed again.
+    private static let patience: TimeInterval = 7 * 86_400
+
+    /// A message for the user if the file was damaged.
+    let damage: String?
     private let file: URL
     private let indexes: FilePath
     private let log: @Sendable (String) -> Void
@@ -50,8 +53,13 @@ final class TransferRecords {
         self.log = log
         file = URL(filePath: "\(places.transfers)")
         indexes = FilePath(places.state + "/transfers")
-        records =
-            (try? JSONDecoder().decode([String: Record].self, from: Data(contentsOf: file))) ?? [:]
+        let stored: StateFile = StateFile("\(places.transfers)")
+        var decoded: [String: Record]?
+        let isIntact: Bool = stored.load {
+            decoded = try? JSONDecoder().decode([String: Record].self, from: Data($0))
+            return decoded != nil
+        }
+        (records, damage) = (decoded ?? [:], isIntact ? nil : stored.setAside())
         let used: Set<String?> = Set(records.values.map(\.part))
         for path in ((try? places.outgoing.names()) ?? []).map({ places.outgoing / $0 }) {
             guard !used.contains(path.percentEncoded), let made = try? FileAttributes(of: path),
@@ -91,11 +99,17 @@ final class TransferRecords {
         if let index = old?.index, index != record?.index { (indexes / FilePath(index)).remove() }
     }
 
-    /// Forgets the old transfers that are not listed.
+    /// Forgets the transfers whose offers have been missing for too long.
     func expire(keeping listed: [Offer]) {
         let keys: Set<String> = Set(listed.map(\.key))
-        for (key, record) in records where !keys.contains(key) && record.isOld {
-            set(nil, for: key)
+        for (key, var record) in records {
+            let isListed: Bool = keys.contains(key)
+            if isListed == (record.unlistedSince != nil) {
+                record.unlistedSince = isListed ? nil : Date()
+                set(record, for: key)
+            } else if -(record.unlistedSince?.timeIntervalSinceNow ?? 0) > Self.patience {
+                set(nil, for: key)
+            }
         }
     }
 

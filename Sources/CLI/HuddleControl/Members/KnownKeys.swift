@@ -1,6 +1,7 @@
 import Foundation
 import Huddle
 import MeshCrypto
+import MeshStore
 import MeshWire
 
 /// The keys that this node has met, and the names that they have used, oldest first.
@@ -25,15 +26,29 @@ struct KnownKeys {
     private static let limitPerKey: Int = 8
 
     private let path: String
-    private var entries: [Entry]
+    private var entries: [Entry] = []
+    /// Whether the file could not be read, or has lines that were skipped.
+    private var isDamaged: Bool = false
 
     init(in places: Places) {
         path = places.data + "/known-keys"
-        let text: String = String(
-            decoding: FileManager.default.contents(atPath: path) ?? Data(),
-            as: UTF8.self
-        )
-        entries = text.split(whereSeparator: \.isNewline).suffix(Self.limit).compactMap { line in
+        isDamaged = !StateFile(path).load { bytes in
+            let lines: [Substring] = String(decoding: bytes, as: UTF8.self)
+                .split(whereSeparator: \.isNewline).suffix(Self.limit)
+            entries = Self.parse(lines)
+            return entries.count == lines.count
+        }
+    }
+
+    /// Replaces a damaged file by its readable lines, keeps the original, and returns a message about that.
+    func repair() -> String? {
+        guard isDamaged else { return nil }
+        defer { try? save() }
+        return StateFile(path).setAside()
+    }
+
+    private static func parse(_ lines: [Substring]) -> [Entry] {
+        lines.compactMap { line in
             // Fingerprints and names both contain spaces.
             let words: [String] = line.utf8.split(separator: 0x20, omittingEmptySubsequences: false)
                 .map { String(decoding: $0, as: UTF8.self) }

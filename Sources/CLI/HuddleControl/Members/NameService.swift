@@ -9,6 +9,8 @@ actor NameService {
     private let node: Node
     private nonisolated let loop: EventLoop
     private let log: @Sendable (String) -> Void
+    /// Messages for the user about files that were damaged.
+    nonisolated let damage: [String]
     private var known: KnownKeys
     private var hasUnsavedKeys: Bool = false
     private var participants: ParticipantKeys
@@ -19,8 +21,11 @@ actor NameService {
 
     init(node: Node, log: @escaping @Sendable (String) -> Void) {
         (self.node, loop, self.log) = (node, node.loop, log)
-        known = KnownKeys(in: node.configuration.places)
-        participants = ParticipantKeys(path: node.configuration.places.state + "/participants")
+        let places: Places = node.configuration.places
+        let known: KnownKeys = KnownKeys(in: places)
+        let participants: ParticipantKeys = ParticipantKeys(path: places.state + "/participants")
+        damage = [known.repair(), participants.damage].compactMap(\.self)
+        (self.known, self.participants) = (known, participants)
     }
 
     /// Follows the node's rooms until the task is cancelled.

@@ -1,5 +1,6 @@
 import Foundation
 import MeshCrypto
+import MeshStore
 import MeshWire
 
 /// The keys behind the participants that this node has met, oldest first.
@@ -13,18 +14,30 @@ struct ParticipantKeys {
     private var keys: [ParticipantID: NodeID] = [:]
     private var order: [ParticipantID] = []
     private var isChanged: Bool = false
+    /// A message for the user if the file was damaged.
+    private(set) var damage: String?
 
     init(path: String) {
         self.path = path
-        let data: Data = FileManager.default.contents(atPath: path) ?? Data()
-        for line in String(decoding: data, as: UTF8.self).split(separator: "\n").suffix(Self.limit)
-        {
+        let file: StateFile = StateFile(path)
+        guard !file.load({ parse(String(decoding: $0, as: UTF8.self)) }) else { return }
+        (damage, isChanged) = (file.setAside(), true)
+    }
+
+    /// Takes the valid lines, and returns whether all were.
+    private mutating func parse(_ text: String) -> Bool {
+        var isIntact: Bool = true
+        for line in text.split(separator: "\n").suffix(Self.limit) {
             let fields: [Substring] = line.split(separator: " ", maxSplits: 1)
             guard fields.count == 2, let bytes = bytes(hexadecimal: fields[0]),
                 let id = ParticipantID(bytes), let key = NodeID(fingerprint: fields[1])
-            else { continue }
+            else {
+                isIntact = false
+                continue
+            }
             if keys.updateValue(key, forKey: id) == nil { order.append(id) }
         }
+        return isIntact
     }
 
     subscript(id: ParticipantID) -> NodeID? { keys[id] }
