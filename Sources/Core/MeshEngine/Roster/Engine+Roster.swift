@@ -73,10 +73,11 @@ extension Engine {
             } ?? false
         let wait: Duration =
             .milliseconds(1500) + (endpoint.roundTripTimeout(to: target) ?? .zero) * 4
+        let listed: Roster = roster.isOpen ? certifyPresent(in: roster, now: now) : roster
         dismissal = Dismissal(
             request: request,
             target: target,
-            removal: roster.removal(of: target, by: process.nodeID),
+            removal: listed.removal(of: target, by: process.nodeID),
             deadline: isNeeded ? now + wait : now
         )
         if isNeeded {
@@ -84,6 +85,17 @@ extension Engine {
             RosterExchange.send(request, to: [target], endpoint: &endpoint, now: now)
         }
         advanceDismissal(now: now)
+    }
+
+    /// Lists the present members of an open room, whose own certificates may still be on their way.
+    private mutating func certifyPresent(in open: Roster, now: Instant) -> Roster {
+        var next: Roster = open
+        for member in links.map(\.process) + (view?.members.map(\.process) ?? [])
+        where member.kind != .temporary {
+            next.admit(member.nodeID, as: .member, by: identity)
+        }
+        setRoster(next, now: now)
+        return next
     }
 
     /// The connected programs that this node has admitted.
