@@ -41,7 +41,9 @@ final class Dialer {
         case .code(let typed, let invite, _): code = (typed, invite)
         case .link(let link, _): (expected, keys) = (link.inviter, .link(link.secret))
         case .member(_, let name):
-            (expected, keys) = (name, context.admission.roomKeys)
+            // A beacon pays for one initiation, so that one uses the secret that every member has.
+            let shared: ModeKeys? = isLimited ? context.admission.fallbackKeys : nil
+            (expected, keys) = (name, shared ?? context.admission.roomKeys)
             if let peer = name.flatMap(peers.connected) {
                 let isQuiet: Bool =
                     now - peer.lastHeard > context.configuration.transport.keepAlive * 1.5
