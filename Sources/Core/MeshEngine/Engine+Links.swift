@@ -16,7 +16,8 @@ extension Engine {
             guard membership.record != nil else { return }
             let known: NodeID? =
                 links.first { $0.reference == reference }?.process.nodeID
-                ?? knownNodes.first { discovery.reference(of: $0) == reference }
+                ?? (knownNodes + (roster?.revoked.sorted() ?? []))
+                .first { discovery.reference(of: $0) == reference }
             if let known, let index = links.firstIndex(where: { $0.process.nodeID == known }) {
                 (links[index].isDiscovered, links[index].reference) = (true, reference)
                 endpoint.addCandidate(address, for: known, now: now)

@@ -42,7 +42,9 @@ final class Dialer {
         case .link(let link, _): (expected, keys) = (link.inviter, .link(link.secret))
         case .member(_, let name):
             // A beacon pays for one initiation, so that one uses the secret that every member has.
-            let shared: ModeKeys? = isLimited ? context.admission.fallbackKeys : nil
+            // A removed node must not answer: it hears of its removal only when it dials itself.
+            let isRevoked: Bool = name.map(context.admission.revoked.contains) == true
+            let shared: ModeKeys? = isLimited && !isRevoked ? context.admission.fallbackKeys : nil
             (expected, keys) = (name, shared ?? context.admission.roomKeys)
             if let peer = name.flatMap(peers.connected) {
                 let isQuiet: Bool =
