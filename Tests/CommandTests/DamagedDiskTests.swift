@@ -183,6 +183,15 @@ struct DamagedDiskTests {
         try room[0].eventually("huddle values get topic | grep -x tea")
     }
 
+    @Test("the advice to delete a room's files ends when the node has joined it again")
+    func rejoined() throws {
+        let room = try Household(["ada", "bob"])
+        let greeting = try room[1].shell("huddle down; rm \(Self.rooms)/*.room; \(Self.up)")
+        #expect(greeting.contains("'.room' file"))
+        try room[1].shell("huddle join '\(room.link())'")
+        try room[1].eventually("huddle status >status && ! grep 'delete its files' status")
+    }
+
     @Test(
         "a damaged list is reported and kept",
         arguments: [

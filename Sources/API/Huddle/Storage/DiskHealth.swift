@@ -47,6 +47,9 @@ final class DiskHealth: Sendable {
         }
     }
 
+    /// Removes a note that is no longer true.
+    func retract(_ text: String) { state.withLock { $0.notes.removeAll { $0 == text } } }
+
     /// Runs an operation on a real disk, and watches how long it takes.
     func watch(_ operation: () -> Void) {
         state.withLock { $0.busySince = SystemClock.now() }

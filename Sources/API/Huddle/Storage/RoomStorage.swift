@@ -126,10 +126,15 @@ final class RoomStorage {
                 latest.savedSeconds = max(record.savedSeconds, other.savedSeconds &+ 1)
             }
             try store.save(latest)
+            health.retract(orphanNote(store.databasePath(record.room)))
             health[.record] = nil
         } catch {
             health[.record] = "\(error)"
         }
+    }
+
+    private static func orphanNote(_ database: String) -> String {
+        "the '.room' file of '\(database)' is missing; join that room again, or delete its files"
     }
 
     /// Saves the record again if that failed, and restores the files that were deleted.
@@ -271,11 +276,7 @@ final class RoomStorage {
             // Resuming an older room in place of the current one would hide the damage.
             if room == nil, let failure = contents.latestFailure { throw failure }
             for failure in contents.failures { health.note("\(failure)") }
-            for path in contents.orphans {
-                health.note(
-                    "the '.room' file of '\(path)' is missing; join that room again, or delete its files"
-                )
-            }
+            for path in contents.orphans { health.note(Self.orphanNote(path)) }
             let found: MeshStore.RoomRecord? = try contents.records.first {
                 try room == nil ? !RecordState(decoding: $0.state).isEvicted : $0.room == room
             }
