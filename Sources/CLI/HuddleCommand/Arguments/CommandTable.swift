@@ -110,7 +110,7 @@ let commandTable: [CommandSpecification] = [
             "The partition policy is fixed when a room is created. With 'available', every "
                 + "side of a partition accepts writes, and the sides merge when they reconnect. "
                 + "With 'majority', only a side with more than half of the members accepts "
-                + "writes.",
+                + "writes; rank breaks a tie.",
             "With --join-file, the node joins only if it has no room with others, so the command can "
                 + "be repeated; with --detach, also while the node is running.",
             "See 'huddle fault --help' for the syntax of --fault.",

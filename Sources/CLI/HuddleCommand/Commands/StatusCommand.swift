@@ -68,7 +68,7 @@ enum StatusCommand {
                 isPrimary
                 ? Style.dim("primary")
                 : Style.yellow("not the primary partition")
-                    + "; if no member is missing, run 'huddle adopt'"
+                    + "; if the missing members will not return, run 'huddle adopt'"
         }
         if let quorum = room.suspended {
             head +=

@@ -104,7 +104,7 @@ enum FaultCommand {
             if rule.packets > 0 { lines.append("    " + realized(rule)) }
         }
         if rules.contains(where: { $0.conditions != nil && $0.direction == .outgoing }) {
-            lines.append(Style.dim("replies are not impaired unless you add --direction both"))
+            lines.append(Style.dim("a rule impairs replies only with --direction both"))
         }
         lines.append(Style.dim("run 'huddle fault remove NUMBER' or 'huddle fault clear' to undo"))
         return lines.joined(separator: "\n")
