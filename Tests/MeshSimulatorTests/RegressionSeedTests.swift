@@ -50,6 +50,7 @@ struct RegressionSeedTests {
             ("a hung member's last report stretches the timeouts", .engine, 30_513_290),
             ("two sides with different new secrets meet by beacons alone", .engine, 30_518_166),
             ("a remover's dials keep the removed node from dialing", .engine, 30_516_611),
+            ("a removal ends while its author leaves", .engine, 30_520_554),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -151,6 +151,10 @@ extension Engine {
         sendRoster(to: peers, now: now)
         expelRevoked(now: now)
         recordAddresses()
+        // A node that crashes before it has left resumes the room, and must still know of the removal.
+        if case .leaving(_, let record) = membership {
+            events.append(.roomRecord(completed(record)))
+        }
     }
 
     /// As leader, ends the participation of removed members without a grace period.
