@@ -185,7 +185,8 @@ struct EverydayFilesTests {
 
     @Test("offers that wait to be restored stay in their room")
     func otherRoom() throws {
-        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "majority"])
+        // Alone, Ada has no majority, so she cannot restore anything.
+        let room = try Household(["ada", "bob", "cy"], roomOptions: ["--policy", "majority"])
         try room[0].shell("echo x | tee secret >note; huddle send secret --no-wait")
         try room.kill()
         try room[0].shell(
