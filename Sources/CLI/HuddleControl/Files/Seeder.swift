@@ -28,7 +28,7 @@ struct Seeder {
     /// Makes this node's offers again if their session has ended while no member was running.
     ///
     /// It keeps trying, because the room may be full or unable to commit.
-    func restoreOffers() async {
+    func restoreOffers(on owner: isolated any Actor) async {
         let isWanted: (Attachment) -> Bool = { records[Offer($0)]?.state == .complete }
         while (try? await sharing.restoreOffers(where: isWanted)) == nil {
             guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }

@@ -35,7 +35,7 @@ final class TransferRecords {
     }
 
     /// How long a record and its partial download wait for their offer to be listed again.
-    private static let patience: TimeInterval = 7 * 86_400
+    private static let retentionPeriod: TimeInterval = 7 * 86_400
 
     /// A message for the user if the file was damaged.
     let damage: String?
@@ -107,7 +107,7 @@ final class TransferRecords {
             if isListed == (record.unlistedSince != nil) {
                 record.unlistedSince = isListed ? nil : Date()
                 set(record, for: key)
-            } else if -(record.unlistedSince?.timeIntervalSinceNow ?? 0) > Self.patience {
+            } else if -(record.unlistedSince?.timeIntervalSinceNow ?? 0) > Self.retentionPeriod {
                 set(nil, for: key)
             }
         }
