@@ -183,6 +183,32 @@ final class WatchPlayerTests {
         #expect(try #require(paused["position"]?.double) > 39)
     }
 
+    @Test(
+        "a shorter copy does not end the item for a viewer whose copy states no length",
+        arguments: ["", "-live 1"]
+    )
+    func unknownLength(shorterCopy options: String) throws {
+        let ada = try start("ada", clip("film.mkv", seconds: 11, "-live 1"))
+        let bob = try start("bob", clip("copy.mkv", seconds: 5, options))
+        try until(bob, "paused", near: 0)
+        ada.process.say("play")
+        let end = try ada.await("status") { $0["phase"] == "ended" }
+        #expect(try #require(end["position"]?.double) > 10)
+        #expect(end["duration"]?.double == 0)
+        try until(bob, "detached", state: "out of reach")
+    }
+
+    @Test("the item ends once the viewer of unknown length has left")
+    func unknownLengthLeaves() throws {
+        let ada = try start("ada", clip("copy.mkv", seconds: 5))
+        let bob = try start("bob", clip("film.mkv", "-live 1"))
+        try until(bob, "paused", near: 0)
+        ada.process.say("play")
+        try until(ada, "detached", state: "out of reach")
+        bob.process.say("quit")
+        _ = try ada.await("status") { $0["phase"] == "ended" }
+    }
+
     @Test("MPEG-TS pauses on the group's frame, and a still picture is no stall")
     func media() throws {
         let ada = try start("ada", clip("film.ts"))

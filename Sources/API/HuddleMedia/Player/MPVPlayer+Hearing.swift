@@ -223,6 +223,13 @@ extension MPVPlayer {
         case "eof-reached":
             isAtEnd = value.flag ?? false
             if isAtEnd, progress == .shown { reachedEnd(now) }
+        case "duration":
+            // If the container states no length, mpv reports how much it has read so far.
+            guard let first = facts[.duration]?.double, let latest = value.double,
+                latest > first + 1
+            else { return }
+            facts[.duration] = .null
+            reportFacts(now)
         case "paused-for-cache":
             guard let isStalled = value.flag, isStalled != self.isStalled else { return }
             self.isStalled = isStalled

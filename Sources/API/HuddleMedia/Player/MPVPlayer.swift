@@ -207,6 +207,7 @@ package actor MPVPlayer {
 
     private static let observed = [
         "time-pos", "pause", "speed", "eof-reached", "paused-for-cache", "volume", "mute",
+        "duration",
     ]
 
     private func tick() {

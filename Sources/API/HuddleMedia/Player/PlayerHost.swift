@@ -52,6 +52,7 @@ package actor PlayerHost {
     private var source: PlayerSource?
     private var state = PlayerState()
     private var timer: LoopTimer?
+    private var pendingEnd: PendingEnd = PendingEnd()
     /// The suspensions that the player itself caused.
     private var stall: UInt64?
     private var absence: UInt64?
@@ -205,16 +206,15 @@ package actor PlayerHost {
             let group = groupPosition
         else { return false }
         guard state.isSeekable else { return abs(group - state.position) > tolerance }
-        return state.duration > 0 && group - state.duration > tolerance
+        let end: Int64 = state.duration == 0 && state.isAtEnd ? state.position : state.duration
+        return end > 0 && group - end > tolerance
     }
 
-    /// Whether another viewer may still be playing what this one cannot reach, for all that is known.
-    private var mayOthersPlayOn: Bool {
-        guard isOutOfReach, let view = link.coordinator.view else { return false }
-        return view.state.seats.contains {
-            $0.participant != view.participant && view.present.contains($0.participant)
-                && $0.item == item && $0.card != ItemCard() && $0.card.duration == 0
-        }
+    /// Keeps this player from ending an item while a viewer of unknown length plays on.
+    ///
+    /// - Parameter participants: Those that have no player, or are not at the group's position.
+    package nonisolated func waitForLongerCopies(ignoring participants: Set<ParticipantID>) {
+        requests.send { $0.pendingEnd.wait(ignoring: participants) }
     }
 
     /// The length of the longest copy in the group, or 0 if none is known.
@@ -409,19 +409,24 @@ package actor PlayerHost {
         case .loaded(let duration, let frame, let isSeekable):
             state.duration = duration > 0 ? follower.settings.common(duration) : 0
             (state.frame, state.isSeekable) = (frame, isSeekable)
-            guard card.duration != state.duration else { return }
-            card.duration = state.duration
-            link.tell { [card] in $0.describe(card) }
+            publishDuration(state.duration)
         case .restarted:
             state.stage = .shown
             state.restartCount += 1
             state.isAtEnd = false
         case .stalled(let isStalled): state.isStalled = isStalled
-        case .ended: (state.isAtEnd, state.isRunning) = (true, false)
+        case .ended:
+            (state.isAtEnd, state.isRunning) = (true, false)
+            if state.duration == 0 { publishDuration(max(follower.position ?? state.position, 1)) }
         case .lost: state.stage = .loading
         case .moved: state.isAtEnd = false
         case .position, .progressing: break
         }
+    }
+
+    private func publishDuration(_ duration: Int64) {
+        guard exchange(&card.duration, with: duration) != duration else { return }
+        link.tell { [card] in $0.describe(card) }
     }
 
     private func fail(_ error: PlayerError) {
@@ -470,6 +475,12 @@ package actor PlayerHost {
             link.tell { $0.end(token, proposing: target) }
         }
         deadline = earliest(deadline, scrub?.until)
+        if pendingEnd.isWaiting {
+            if let revision = pendingEnd.take(in: link.coordinator.view) {
+                link.report(.ended(revision: revision))
+            }
+            deadline = earliest(deadline, now + .milliseconds(100))
+        }
         if clock == nil, link.coordinator.target != nil {
             // The session's clock is asked for when something is on, and nobody says when it is known.
             deadline = min(deadline ?? .distantFuture, now + .milliseconds(20))
@@ -487,7 +498,7 @@ package actor PlayerHost {
         switch output {
         case .command(let command): send(command)
         case .ready(let revision): link.report(.ready(revision: revision))
-        case .ended(let revision): if !mayOthersPlayOn { link.report(.ended(revision: revision)) }
+        case .ended(let revision): pendingEnd.set(revision)
         case .stalled(true): if stall == nil { stall = link.tell { $0.begin(.stallRecovery) } }
         case .stalled(false):
             guard let stall else { return }

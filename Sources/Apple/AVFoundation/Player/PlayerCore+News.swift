@@ -167,7 +167,11 @@ extension AVPlayerItem {
             case .failed(let error): (state.status, state.error) = (.failed, error)
             case .empty, .loading: break
             }
-            if real.duration > 0 { state.duration = CMTime(itemTime: real.duration) }
+            if real.duration > 0 {
+                state.duration = CMTime(itemTime: real.duration)
+            } else if real.stage == .shown {
+                state.duration = .indefinite
+            }
             return old != (state.status, state.duration)
         }
     }

@@ -159,6 +159,9 @@ extension Watcher {
         }
         reported[own] = lag
         lags = reported
+        host.waitForLongerCopies(
+            ignoring: Set(news.gateways.keys).union(lags.filter { $0.value == .outOfReach }.keys)
+        )
     }
 
     func showStatus(isFull: Bool) {

@@ -64,6 +64,7 @@ final class Watcher {
         (self.plan, self.place, self.web, self.screen) = (plan, place, web, screen)
         do {
             host = try PlayerHost(options: plan.player, settings: plan.settings)
+            host.waitForLongerCopies(ignoring: [])
         } catch {
             throw Failure(error)
         }
