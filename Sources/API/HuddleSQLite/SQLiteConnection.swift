@@ -22,6 +22,15 @@ final class SQLiteConnection {
         unsafe sqlite3_close(handle)
     }
 
+    /// Opens an existing file, and leaves a journal that it finds in place.
+    ///
+    /// The next writer then overwrites that journal's blocks, which syncs faster than growing a new one.
+    convenience init(reading path: String) throws(DatabaseError) {
+        let hasJournal: Bool = FileManager.default.fileExists(atPath: path + "-wal")
+        try self.init(path: path)
+        if hasJournal { try check(unsafe huddle_skip_checkpoint_on_close(handle)) }
+    }
+
     /// Runs one statement with `number` as ?1 and `blob` as ?2, and returns the first column.
     @discardableResult
     func run(

@@ -61,11 +61,11 @@ final class StateFile {
         _ path: String
     ) throws(DatabaseError) -> (state: StoredState, writeCount: UInt64?) {
         do {
-            return try contents(of: SQLiteConnection(path: path))
+            return try contents(of: SQLiteConnection(reading: path))
         } catch {
             guard case .system = error else { throw error }
             // In this mode, the journal's index is kept in memory instead of in a file.
-            let database: SQLiteConnection = try SQLiteConnection(path: path)
+            let database: SQLiteConnection = try SQLiteConnection(reading: path)
             try database.run("PRAGMA locking_mode = EXCLUSIVE")
             return try contents(of: database)
         }
