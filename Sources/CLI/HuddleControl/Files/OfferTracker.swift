@@ -84,7 +84,7 @@ final class OfferTracker {
         let tasks: [Task<Void, Never>] =
             [
                 Task { await report(sharing, on: owner) }, Task { await prune(sharing, on: owner) },
-                Task { await seeder(sharing).restoreOffers(on: owner) },
+                Task { await seeder(sharing).restoreOffers(log: log, on: owner) },
             ]
             + (0..<ProgressReports.pageCount).map { page in
                 Task { await receiveReports(page: page, sharing, on: owner) }

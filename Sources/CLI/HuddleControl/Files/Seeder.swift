@@ -27,12 +27,18 @@ struct Seeder {
 
     /// Makes this node's offers again if their session has ended while no member was running.
     ///
-    /// It keeps trying, because the room may be full or unable to commit.
-    func restoreOffers(on owner: isolated any Actor) async {
-        let isWanted: (Attachment) -> Bool = { records[Offer($0)]?.state == .complete }
-        while (try? await sharing.restoreOffers(where: isWanted)) == nil {
-            guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }
-        }
+    /// It keeps trying, because the room may be full or unable to commit, and logs each new reason.
+    func restoreOffers(log: (String) -> Void, on owner: isolated any Actor) async {
+        var reasons: Set<String> = []
+        repeat {
+            do {
+                return try await sharing.restoreOffers { records[Offer($0)]?.state == .complete }
+            } catch {
+                if !Task.isCancelled, reasons.insert("\(error)").inserted {
+                    log("cannot offer this node's earlier files again yet: \(error)")
+                }
+            }
+        } while (try? await Task.sleep(for: .seconds(1))) != nil
     }
 
     @concurrent
