@@ -212,4 +212,24 @@ struct DamagedDiskTests {
         try room[0].shell("grep 'seen bob' data/huddle/known-keys")
         #expect(try !room[0].shell("\(Self.up) 2>&1").contains("damaged"))
     }
+
+    @Test(
+        "a damaged list that cannot be renamed at the start is not overwritten later",
+        .enabled(if: system("unshare -rm true") == 0, "needs mount namespaces")
+    )
+    func unmovableList() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let file = "state/huddle/transfers.json"
+        try home.shell("\(Self.up) --room films; huddle down; echo rubbish >\(file); echo x >note")
+        // A mount point cannot be renamed.
+        let script = """
+            mount --bind \(file) \(file); trap "huddle down" EXIT
+            \(Self.up) 2>&1; huddle send note --no-wait; umount \(file)
+            """
+        #expect(
+            try home.shell("unshare -rm bash -ec '\(script)'").contains("until it can be renamed")
+        )
+        try home.shell("grep -x rubbish \(file).damaged && grep note \(file)")
+    }
 }

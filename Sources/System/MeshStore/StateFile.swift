@@ -1,30 +1,56 @@
-/// A small file that a node reads at its start and later replaces.
+/// A small file that a node reads at its start and later replaces, unless that would destroy a damaged one.
 package struct StateFile: Sendable {
     package let path: FilePath
+    /// Whether the file at ``path`` is one that could not be loaded.
+    private var isDamaged: Bool = false
 
     package init(_ path: String) { self.path = FilePath(path) }
 
-    /// Passes the contents to `parse`, and returns `false` if it rejects them or they cannot be read.
+    /// Passes the contents to `parse`, and marks the file as damaged if it rejects them or they cannot be read.
     ///
     /// A missing file counts as intact.
-    package func load(_ parse: ([UInt8]) -> Bool) -> Bool {
+    package mutating func load(_ parse: ([UInt8]) -> Bool) {
         do {
             let real: FilePath = try path.resolved()
-            guard case .file(let size, _) = try real.kind() else { return false }
-            return parse(try real.read(Int(size)))
+            isDamaged = true
+            if case .file(let size, _) = try real.kind() {
+                isDamaged = !parse(try real.read(Int(size)))
+            }
         } catch {
-            return error.code == FileError.Code.noEntry
+            isDamaged = error.code != FileError.Code.noEntry
         }
     }
 
-    /// Renames a damaged file so that it is not overwritten, and returns a message for the user.
-    package func setAside() -> String {
-        let name: FileName = FileName(FilePath(path.name.bytes + ".damaged".utf8), isFolder: false)
+    /// Renames the file if it is damaged, and returns a message for the user in that case.
+    package mutating func setAside() -> String? {
         do {
-            return
-                "'\(path)' was damaged or unreadable, and is now '\(try path.rename(toUnused: name))'"
+            return try renameIfDamaged().map {
+                "'\(path)' was damaged or unreadable, and is now '\($0)'"
+            }
         } catch {
-            return "'\(path)' is damaged or unreadable, and cannot be renamed: \(error)"
+            return
+                "'\(path)' is damaged or unreadable, and is not updated until it can be renamed: \(error)"
         }
+    }
+
+    /// Calls `change` to overwrite or delete the file, unless a damaged one cannot be renamed first.
+    package mutating func replace(_ change: (FilePath) throws -> Void) throws {
+        try renameIfDamaged()
+        try change(path)
+    }
+
+    @discardableResult
+    private mutating func renameIfDamaged() throws(FileError) -> FilePath? {
+        guard isDamaged else { return nil }
+        let name: FileName = FileName(FilePath(path.name.bytes + ".damaged".utf8), isFolder: false)
+        var renamed: FilePath?
+        do {
+            renamed = try path.rename(toUnused: name)
+        } catch {
+            // The user may have removed it.
+            guard error.code == FileError.Code.noEntry else { throw error }
+        }
+        isDamaged = false
+        return renamed
     }
 }

@@ -16,7 +16,7 @@ package struct FormerOffers: Sendable {
     private static let fileName: String = "offers"
 
     private let membership: MembershipID
-    private let file: StateFile
+    private var file: StateFile
     private var items: [Item]
 
     /// Returns `nil` if there were none; `warn` gets a message if their file cannot be read or written.
@@ -31,16 +31,18 @@ package struct FormerOffers: Sendable {
         (self.membership, file) = (membership, StateFile("\(folder)/\(Self.fileName)"))
         items = Self.stored(of: node, in: state)
         var earlier: [Item]? = []
-        let isIntact: Bool = file.load {
+        file.load {
             earlier = try? Self.decode($0, room: room)
             return earlier != nil
         }
-        if !isIntact { warn(file.setAside()) }
+        if let damage = file.setAside() { warn(damage) }
         let known: Set<AttachmentID> = Set(items.map(\.record.entry.id))
         items += (earlier ?? []).filter { !known.contains($0.record.entry.id) }
         if items.isEmpty { return nil }
         do {
-            try PrivateFile.replace(Self.fileName, in: folder, with: encoded(room: room))
+            let bytes: [UInt8] = encoded(room: room)
+            try file.replace { _ in try PrivateFile.replace(Self.fileName, in: folder, with: bytes)
+            }
         } catch {
             warn("the list of offers to restore cannot be saved: \(error)")
         }
@@ -57,7 +59,7 @@ package struct FormerOffers: Sendable {
     }
 
     /// Deletes the file, once the room's state has the offers again.
-    func discard() { file.path.remove() }
+    consuming func discard() { try? file.replace { $0.remove() } }
 
     private static func stored(of node: NodeID, in state: RecoveredState?) -> [Item] {
         func session(committedOnly: Bool) -> RoomSession? {

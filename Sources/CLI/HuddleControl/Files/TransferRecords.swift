@@ -39,27 +39,28 @@ final class TransferRecords {
 
     /// A message for the user if the file was damaged.
     let damage: String?
-    private let file: URL
+    private var file: StateFile
     private let indexes: FilePath
     private let log: @Sendable (String) -> Void
     private var records: [String: Record]
     /// The records as members of a JSON object, so that a change encodes only its own.
     private var encoded: [String: Data] = [:]
     private var hasChanges: Bool = false
+    /// Whether the last write failed.
+    private var isFailing: Bool = false
     private var hasNews: Bool = false
 
     /// Also deletes the input that interrupted runs of `huddle send -` have left.
     init(in places: Places, log: @escaping @Sendable (String) -> Void) {
         self.log = log
-        file = URL(filePath: "\(places.transfers)")
+        file = StateFile("\(places.transfers)")
         indexes = FilePath(places.state + "/transfers")
-        let stored: StateFile = StateFile("\(places.transfers)")
         var decoded: [String: Record]?
-        let isIntact: Bool = stored.load {
+        file.load {
             decoded = try? JSONDecoder().decode([String: Record].self, from: Data($0))
             return decoded != nil
         }
-        (records, damage) = (decoded ?? [:], isIntact ? nil : stored.setAside())
+        (records, damage) = (decoded ?? [:], file.setAside())
         let used: Set<String?> = Set(records.values.map(\.part))
         for path in ((try? places.outgoing.names()) ?? []).map({ places.outgoing / $0 }) {
             guard !used.contains(path.percentEncoded), let made = try? FileAttributes(of: path),
@@ -113,10 +114,16 @@ final class TransferRecords {
         }
     }
 
-    /// Writes the changes.
+    /// Writes the changes, and also those that an earlier call could not write.
     func flush() {
-        do { try write() } catch {
-            log("cannot save the list of transfers: \(error.localizedDescription)")
+        guard hasChanges else { return }
+        do {
+            try write()
+            (hasChanges, isFailing) = (false, false)
+        } catch {
+            if !exchange(&isFailing, with: true) {
+                log("cannot save the list of transfers: \(error)")
+            }
         }
     }
 
@@ -135,7 +142,6 @@ final class TransferRecords {
     }
 
     private func write() throws {
-        guard exchange(&hasChanges, with: false) else { return }
         for (key, record) in records where encoded[key] == nil {
             encoded[key] = try JSONEncoder().encode([key: record]).dropFirst().dropLast()
         }
@@ -145,7 +151,7 @@ final class TransferRecords {
             text.append(member)
         }
         text.append(0x7d)
-        try text.write(to: file, options: .atomic)
+        try file.write(text)
     }
 
     private func storeIndex(of source: FileSource) throws -> String? {

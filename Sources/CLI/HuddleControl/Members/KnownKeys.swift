@@ -25,26 +25,26 @@ struct KnownKeys {
     /// Keeps a member that renames itself from displacing the others.
     private static let limitPerKey: Int = 8
 
-    private let path: String
+    private var file: StateFile
     private var entries: [Entry] = []
-    /// Whether the file could not be read, or has lines that were skipped.
-    private var isDamaged: Bool = false
 
     init(in places: Places) {
-        path = places.data + "/known-keys"
-        isDamaged = !StateFile(path).load { bytes in
+        var file: StateFile = StateFile(places.data + "/known-keys")
+        var entries: [Entry] = []
+        file.load { bytes in
             let lines: [Substring] = String(decoding: bytes, as: UTF8.self)
                 .split(whereSeparator: \.isNewline).suffix(Self.limit)
             entries = Self.parse(lines)
             return entries.count == lines.count
         }
+        (self.file, self.entries) = (file, entries)
     }
 
     /// Replaces a damaged file by its readable lines, keeps the original, and returns a message about that.
-    func repair() -> String? {
-        guard isDamaged else { return nil }
-        defer { try? save() }
-        return StateFile(path).setAside()
+    mutating func repair() -> String? {
+        guard let message = file.setAside() else { return nil }
+        try? save()
+        return message
     }
 
     private static func parse(_ lines: [Substring]) -> [Entry] {
@@ -109,10 +109,10 @@ struct KnownKeys {
         entries.removeAll { $0.key == key && $0.name != name }
     }
 
-    func save() throws {
+    mutating func save() throws {
         let lines: [String] = entries.map {
             "\($0.key.fingerprint) \($0.isVerified ? "verified" : "seen") \($0.name)\n"
         }
-        try Data(lines.joined().utf8).write(to: URL(fileURLWithPath: path), options: .atomic)
+        try file.write(Data(lines.joined().utf8))
     }
 }

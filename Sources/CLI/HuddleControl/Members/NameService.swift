@@ -22,7 +22,7 @@ actor NameService {
     init(node: Node, log: @escaping @Sendable (String) -> Void) {
         (self.node, loop, self.log) = (node, node.loop, log)
         let places: Places = node.configuration.places
-        let known: KnownKeys = KnownKeys(in: places)
+        var known: KnownKeys = KnownKeys(in: places)
         let participants: ParticipantKeys = ParticipantKeys(path: places.state + "/participants")
         damage = [known.repair(), participants.damage].compactMap(\.self)
         (self.known, self.participants) = (known, participants)
@@ -109,7 +109,7 @@ actor NameService {
         } catch {
             throw ControlFailure(
                 "file",
-                "the fingerprint matches, but that cannot be stored: \(error.localizedDescription)",
+                "the fingerprint matches, but that cannot be stored: \(error)",
                 hint: "free some disk space or correct the permissions, then verify it again"
             )
         }
@@ -133,7 +133,7 @@ actor NameService {
         do {
             try known.save()
         } catch {
-            log("cannot save the known keys: \(error.localizedDescription)")
+            log("cannot save the known keys: \(error)")
         }
     }
 
@@ -141,7 +141,7 @@ actor NameService {
         do {
             try participants.save()
         } catch {
-            log("cannot save the list of participants: \(error.localizedDescription)")
+            log("cannot save the list of participants: \(error)")
         }
     }
 }

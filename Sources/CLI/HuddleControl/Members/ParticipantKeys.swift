@@ -10,7 +10,7 @@ import MeshWire
 struct ParticipantKeys {
     private static let limit: Int = 4096
 
-    private let path: String
+    private var file: StateFile
     private var keys: [ParticipantID: NodeID] = [:]
     private var order: [ParticipantID] = []
     private var isChanged: Bool = false
@@ -18,10 +18,11 @@ struct ParticipantKeys {
     private(set) var damage: String?
 
     init(path: String) {
-        self.path = path
-        let file: StateFile = StateFile(path)
-        guard !file.load({ parse(String(decoding: $0, as: UTF8.self)) }) else { return }
-        (damage, isChanged) = (file.setAside(), true)
+        file = StateFile(path)
+        var loaded: StateFile = file
+        loaded.load { parse(String(decoding: $0, as: UTF8.self)) }
+        damage = loaded.setAside()
+        (file, isChanged) = (loaded, damage != nil)
     }
 
     /// Takes the valid lines, and returns whether all were.
@@ -62,7 +63,7 @@ struct ParticipantKeys {
         let lines: [String] = order.compactMap { id in
             keys[id].map { "\(hexadecimal(id.bytes)) \($0.fingerprint)\n" }
         }
-        try Data(lines.joined().utf8).write(to: URL(fileURLWithPath: path), options: .atomic)
+        try file.write(Data(lines.joined().utf8))
         isChanged = false
     }
 }
