@@ -41,7 +41,8 @@ package struct FormerOffers: Sendable {
         if items.isEmpty { return nil }
         do {
             let bytes: [UInt8] = encoded(room: room)
-            try file.replace { _ in try PrivateFile.replace(Self.fileName, in: folder, with: bytes)
+            try file.replace { _ in
+                try PrivateFile.replace(Self.fileName, in: folder, with: bytes)
             }
         } catch {
             warn("the list of offers to restore cannot be saved: \(error)")
