@@ -209,6 +209,16 @@ final class WatchPlayerTests {
         _ = try ada.await("status") { $0["phase"] == "ended" }
     }
 
+    @Test("the web gateway, which states no length, does not delay the end")
+    func gatewayAtEnd() throws {
+        let film = try clip("film.mkv", seconds: 2)
+        let ada = try start("ada", film, "--share", "--web", "--guest-port", "0")
+        _ = try ada.await("status") { $0["members"]?.elements?.first?["state"] == "ready" }
+        ada.process.say("play")
+        let end = try ada.await("status") { $0["phase"] == "ended" }
+        #expect(end["members"]?.elements?.count == 1)
+    }
+
     @Test("MPEG-TS pauses on the group's frame, and a still picture is no stall")
     func media() throws {
         let ada = try start("ada", clip("film.ts"))
