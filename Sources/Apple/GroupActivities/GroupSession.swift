@@ -4,7 +4,8 @@ import Synchronization
 /// One activity that the members of a room do together, as this program takes part in it.
 ///
 /// What it publishes comes on the main actor, in the order of the room. A joined session lives until it is
-/// invalidated, whether or not the program keeps it.
+/// invalidated, whether or not the program keeps it. Calls take effect in their order, and those after
+/// ``leave()`` do nothing.
 public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, @unchecked Sendable
 {
     /// What tells before each change.
@@ -85,7 +86,7 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
 
     /// Takes part no more; the others go on.
     public func leave() {
-        core.act(for: self) { [writer] session throws(HuddleError) in
+        core.act(for: self, isLast: true) { [writer] session throws(HuddleError) in
             await writer.flush()
             _ = try await session.finishWhenPossible(forAll: false)
         }
@@ -115,9 +116,9 @@ public final class GroupSession<ActivityType: GroupActivity>: ObservableObject, 
     public var sceneSessionIdentifier: String? { nil }
 
     private func propose() {
-        guard case .joined = state, let payload = try? ActivityPayload.encode(activity) else {
-            return
-        }
+        guard case .joined = state, !core.isLeaving,
+            let payload = try? ActivityPayload.encode(activity)
+        else { return }
         writer.write(payload) { [weak self] in self?.hold($0) }
     }
 

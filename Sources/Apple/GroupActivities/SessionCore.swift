@@ -47,6 +47,7 @@ final class SessionCore: Sendable {
     /// The participant that this process is, or will be once it has joined.
     let local: Participant
     private let state = Mutex(State())
+    private let calls: CallQueue = CallQueue()
 
     /// How long a message of somebody unknown waits for the news of its join.
     private static let patience = Duration.seconds(2)
@@ -84,13 +85,16 @@ final class SessionCore: Sendable {
         Task { @MainActor in listener.hear(news) }
     }
 
-    /// Does something in the room; what goes wrong is told to `listener`.
+    /// Runs a call in the room after the earlier ones, and reports its failure to `listener`.
+    ///
+    /// Calls after one that `isLast` are ignored.
     func act(
         for listener: any SessionListener,
+        isLast: Bool = false,
         _ body: @escaping @Sendable (Session) async throws(HuddleError) -> Void
     ) {
         guard reason == nil else { return }
-        Task { [session] in
+        calls.enqueue(isLast: isLast) { [session] in
             do throws(HuddleError) {
                 try await body(session)
             } catch {
@@ -102,7 +106,7 @@ final class SessionCore: Sendable {
     /// Shows the others that a participant did something; nobody is told if that is not possible.
     func notify(_ text: String, by participant: ParticipantID) {
         guard isJoined else { return }
-        Task { [session] in try? await session.notify(text, by: participant) }
+        calls.enqueue { [session] in try? await session.notify(text, by: participant) }
     }
 
     /// What messages go by from now on; called where and when it is published.
@@ -147,6 +151,9 @@ final class SessionCore: Sendable {
 
     /// Whether this process takes part now.
     var isJoined: Bool { state.withLock { $0.isJoined } }
+
+    /// Whether the program has asked to leave, even if that is not published yet.
+    var isLeaving: Bool { calls.isClosed }
 
     /// Why it is over, if it is.
     var reason: GroupSessionError? { state.withLock { $0.reason } }

@@ -24,6 +24,8 @@ final class APIModel {
         case cleanup
         /// A node without references stops.
         case release
+        /// Calls without a result take effect in their order.
+        case callOrder
     }
 
     /// One membership of one node, with the handles that it produced.

@@ -16,6 +16,9 @@ struct RandomAPITests {
             let model = APIModel()
             try await APIWorkload(seed: seed, model: model).run()
             await model.checkThatNodesAreFreed()
+            for run in 0..<4 {
+                try await GroupSessionWorkload(seed: seed &* 4 &+ UInt64(run), model: model).run()
+            }
             observations.merge(model.observations, uniquingKeysWith: +)
             for (rule, detail) in model.violations {
                 Issue.record("seed \(seed) breaks \(rule): \(detail)")
