@@ -113,6 +113,16 @@ struct ReplicatedLog: Sendable {
 
     // MARK: Writing
 
+    /// Stops the process, in optimized builds too, before a log that breaks an invariant can be stored.
+    private func require(_ invariant: Bool, _ violation: @autoclosure () -> String) {
+        guard !invariant else { return }
+        stopProcess(
+            "the replicated log broke an invariant: \(violation()) (last entry \(head), committed "
+                + "\(commit)). The node stops to protect its stored state. Start it again, and "
+                + "report this as a bug."
+        )
+    }
+
     /// Starts an empty log.
     mutating func start(genesis: Digest, policy: PartitionPolicy, isResumed: Bool = false) {
         (self.genesis, self.policy, self.isResumed) = (genesis, policy, isResumed || self.isResumed)
@@ -122,7 +132,7 @@ struct ReplicatedLog: Sendable {
     }
 
     mutating func promise(_ epoch: Epoch) {
-        assert(epoch > promised)
+        require(epoch > promised, "promise \(epoch) does not exceed \(promised)")
         promised = epoch
     }
 
@@ -144,14 +154,18 @@ struct ReplicatedLog: Sendable {
 
     /// Makes a view current, whose entry is in the log.
     mutating func install(_ next: View, now: Instant) {
-        assert(next.start.index <= head && commit <= head)
+        require(
+            next.start.index <= head,
+            "view starts at \(next.start.index), after the last entry"
+        )
+        require(commit <= head, "committed entries are missing from a new view")
         (view, viewSince) = (next, now)
         if next.primary, next.contains(owner) { (isStale, recoveredPromise) = (false, nil) }
     }
 
     /// Cuts the log where a new view starts.
     mutating func truncate(after index: UInt64) {
-        assert(index >= replica.applied.index)
+        require(index >= replica.applied.index, "cutting after \(index) would drop applied entries")
         chain.truncate(after: index)
         commit = min(commit, head)
     }
@@ -160,7 +174,7 @@ struct ReplicatedLog: Sendable {
     mutating func replace(after index: UInt64, with entries: [Entry]) {
         chain.truncate(after: index)
         for entry in entries { append(entry) }
-        assert(commit <= head)
+        require(commit <= head, "replacing after \(index) dropped committed entries")
         view = newestView
     }
 
@@ -206,7 +220,7 @@ struct ReplicatedLog: Sendable {
     // MARK: Applying
 
     mutating func commit(through index: UInt64) {
-        assert(index > commit && index <= head)
+        require(index > commit && index <= head, "cannot commit through \(index)")
         commit = index
     }
 
