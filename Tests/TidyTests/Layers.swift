@@ -105,6 +105,7 @@ enum Layers {
 
     /// For each module the modules of the system that it may import.
     static let foreignImports: [String: Set<String>] = [
+        "MeshSimulator": ["Synchronization"],
         "MeshNet": ["Glibc", "Synchronization"],
         "MeshStore": ["Glibc", "Synchronization"],
         "HuddleSQLite": ["Foundation", "Synchronization"],

@@ -72,7 +72,9 @@ import Testing
         // The owner of locked memory; its doc has the proof.
         "a proof by word of mouth": [
             "Sources/Core/MeshCrypto/SecretBytes.swift", "Sources/Core/MeshCrypto/Sodium.swift",
-        ]
+        ],
+        // It caches a pure function, so no output can depend on who takes the lock first.
+        "a lock": ["Sources/Lab/MeshSimulator/World/CachingVerifier.swift"],
     ]
 
     @Test("nothing stands in a sans-IO module that arguments do not decide", arguments: bans)

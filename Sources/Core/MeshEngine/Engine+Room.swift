@@ -156,22 +156,31 @@ extension Engine {
             ability: process.isDurable ? max(192, configuration.ability) : configuration.ability,
             machine: .empty,
             digest: { Hash.digest(.entry, $0) },
-            verify: { command in
-                guard let signature = Signature(command.signature) else { return false }
-                return signature.isValid(
-                    .operation,
-                    room: room,
-                    command.signedBytes,
-                    by: command.origin.nodeID
+            verify: { [verifier = configuration.verifier] command in
+                verifier.isValid(
+                    SignedMessage(
+                        .operation,
+                        room: room,
+                        fields: command.signedBytes,
+                        signer: command.origin.nodeID,
+                        signature: command.signature
+                    )
                 )
             },
             signing: Signing(
                 sign: { [identity] purpose, bytes in
                     identity.sign(Self.label(purpose), room: room, bytes).bytes
                 },
-                verify: { purpose, node, bytes, signature in
-                    Signature(signature)?
-                        .isValid(Self.label(purpose), room: room, bytes, by: node) ?? false
+                verify: { [verifier = configuration.verifier] purpose, node, bytes, signature in
+                    verifier.isValid(
+                        SignedMessage(
+                            Self.label(purpose),
+                            room: room,
+                            fields: bytes,
+                            signer: node,
+                            signature: signature
+                        )
+                    )
                 }
             ),
             seed: generator.next(),

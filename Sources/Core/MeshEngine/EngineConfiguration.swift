@@ -33,6 +33,8 @@ package struct EngineConfiguration: Sendable {
     package var endpoint = EndpointConfiguration()
     /// Adapts the consensus of a room, whose identifier stands in it already.
     package var consensus: @Sendable (inout ConsensusConfiguration) -> Void = { _ in }
+    /// Checks the signatures of commands, log heads and relayed messages.
+    package var verifier: any SignatureVerifier = Ed25519Verifier()
 
     /// How long a typed code or a link is tried before `notFound` (`10-security.md` §7).
     package var joinTimeout: Duration = .seconds(10)

@@ -1,5 +1,5 @@
 package import MeshConsensus
-import MeshCrypto
+package import MeshCrypto
 package import MeshEngine
 package import MeshSession
 package import MeshWire
@@ -39,6 +39,7 @@ package final class EngineProcess: MeshProcess {
         clock: VirtualClock,
         disk: SimulatedDisk? = nil,
         isOpen: Bool = true,
+        verifier: any SignatureVerifier = Ed25519Verifier(),
         now: Instant
     ) {
         self.disk = disk
@@ -58,6 +59,7 @@ package final class EngineProcess: MeshProcess {
         )
         configuration.unixOrigin = Self.unixOrigin - clock.offset.components.seconds
         configuration.createsOpenRooms = isOpen
+        configuration.verifier = verifier
         if disk != nil { configuration.kind = .durable(store: 0) }
         engine = Engine(
             configuration: configuration,

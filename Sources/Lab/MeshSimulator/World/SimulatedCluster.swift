@@ -1,4 +1,5 @@
 package import MeshConsensus
+import MeshCrypto
 import MeshEngine
 import MeshFaults
 package import MeshWire
@@ -27,6 +28,7 @@ package final class SimulatedCluster<Process: MeshProcess> {
     private var epochs: EpochUniqueness = EpochUniqueness()
     private var monotonicity: Monotonicity = Monotonicity()
     private var prefix: AgreedPrefix = AgreedPrefix()
+    private let signatures: CachingVerifier = CachingVerifier()
 
     /// Prepares one machine for each clock; `clones` maps a machine to the node whose identity it has.
     package init(seed: UInt64, clocks: [VirtualClock], disks: [Int], clones: [Int: Int] = [:]) {
@@ -147,6 +149,7 @@ extension SimulatedCluster where Process == EngineProcess {
             clock: world.nodes[life.node].clock,
             disk: disks[life.node],
             isOpen: isOpen,
+            verifier: signatures,
             now: now
         )
     }
