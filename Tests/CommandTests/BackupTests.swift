@@ -1,6 +1,6 @@
 import Testing
 
-@Suite("Exporting and importing values", .serialized)
+@Suite("Exporting and importing values", .sideBySide, .serialized)
 struct BackupTests {
     private static let dump = "huddle values export"
 
@@ -82,7 +82,7 @@ struct BackupTests {
     @Test("a failed export keeps the last backup, and a pipe is not replaced")
     func failedExport() throws {
         let room = try Household(["ada"])
-        try room[0].shell("mkfifo pipe; ! huddle values export pipe; test -p pipe")
+        try room[0].shell("mkfifo pipe; huddle values export pipe && false; test -p pipe")
         try room[0].shell("echo old >backup.json; huddle down")
         #expect(try room[0].run("values", "export", "\(room[0].folder)/backup.json").code != 0)
         #expect(try room[0].shell("cat backup.json") == "old\n")

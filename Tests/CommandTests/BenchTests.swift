@@ -2,7 +2,7 @@ import Foundation
 import MeshCrypto
 import Testing
 
-@Suite("What `huddle bench` prints of the lanes", .serialized, .timeLimit(.minutes(4)))
+@Suite("What `huddle bench` prints of the lanes", .sideBySide, .serialized, .timeLimit(.minutes(4)))
 struct BenchTests {
     private struct Row: Decodable {
         var name: String

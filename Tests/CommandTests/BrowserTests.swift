@@ -11,6 +11,7 @@ private let hasBrowser =
 /// Runs the Selenium tests in "Browser", one at a time: Chromium keeps two cores busy.
 @Suite(
     "The room in a browser",
+    .alone,
     .serialized,
     .enabled(
         if: hasBrowser && TestFilm.isPossible,

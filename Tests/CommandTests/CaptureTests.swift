@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite("Packet captures", .enabled(if: TestFilm.find("tshark") != nil, "needs tshark"))
+@Suite("Packet captures", .sideBySide, .enabled(if: TestFilm.find("tshark") != nil, "needs tshark"))
 struct CaptureTests {
     private static let dissector = URL(filePath: #filePath).appending(
         path: "../../../Tools/packaging/huddle.lua"

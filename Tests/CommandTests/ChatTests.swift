@@ -2,7 +2,7 @@ import Huddle
 import MeshFaults
 import Testing
 
-@Suite("huddle chat")
+@Suite("huddle chat", .sideBySide)
 struct ChatTests {
     private func waitForStatus(_ pattern: String, in home: Home) throws {
         let loop: String = "until huddle status | grep '\(pattern)'; do sleep .1; done"

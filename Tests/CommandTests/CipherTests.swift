@@ -7,6 +7,7 @@ private let library: String? = ProcessInfo.processInfo.environment["HUDDLE_SODIU
 
 @Suite(
     "Nodes with different versions of libsodium",
+    .sideBySide,
     .enabled(if: library != nil, "needs HUDDLE_SODIUM, the path of libsodium 1.0.19 or later"),
     .enabled(if: Sodium.hasHardwareAES, "needs hardware AES")
 )

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("The control socket's reference page")
+@Suite("The control socket's reference page", .sideBySide)
 struct ControlReferenceTests {
     private func read(_ path: String) throws -> String {
         let root = URL(filePath: #filePath).appending(path: "../../../Sources").standardized

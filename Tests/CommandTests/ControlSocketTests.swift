@@ -5,7 +5,7 @@ import Testing
 
 @testable import HuddleControl
 
-@Suite("Control socket", .serialized)
+@Suite("Control socket", .sideBySide, .serialized)
 struct ControlSocketTests {
     struct Row: CustomTestStringConvertible, Sendable {
         var line: String, code: String, because: String

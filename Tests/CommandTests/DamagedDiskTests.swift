@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@Suite("Disks that lose, refuse or delay writes", .serialized)
+@Suite("Disks that lose, refuse or delay writes", .sideBySide, .serialized)
 struct DamagedDiskTests {
     private static let up = "huddle up --detach --loopback"
     private static let majority = ["--policy", "majority"]
@@ -151,7 +151,7 @@ struct DamagedDiskTests {
             until huddle values set other milk; do [ $SECONDS -lt 60 ]; sleep 0.05; done
             huddle values get topic
             """
-        let output = try home.shell("unshare -rm bash -ec '\(script)'")
+        let output = try home.shell(script, under: "unshare -rm")
         #expect(output.contains("cannot be stored") && output.contains("\ntea\n"), "\(output)")
     }
 
@@ -227,9 +227,7 @@ struct DamagedDiskTests {
             mount --bind \(file) \(file); trap "huddle down" EXIT
             \(Self.up) 2>&1; huddle send note --no-wait; umount \(file)
             """
-        #expect(
-            try home.shell("unshare -rm bash -ec '\(script)'").contains("until it can be renamed")
-        )
+        #expect(try home.shell(script, under: "unshare -rm").contains("until it can be renamed"))
         try home.shell("grep -x rubbish \(file).damaged && grep note \(file)")
     }
 }

@@ -12,6 +12,7 @@ private let hasDesktopTools =
 
 @Suite(
     "The desktop, on a private bus",
+    .sideBySide,
     .enabled(
         if: hasDesktopTools && TestFilm.isPossible,
         "needs dbus, playerctl, python3-dbus, python3-gi and mpv"
@@ -55,7 +56,7 @@ struct DesktopTests {
         huddle watch film.mkv --headless --loopback --json >events &
         name=org.mpris.MediaPlayer2.huddle.instance$!
         soon '[ "$(player metadata mpris:length)" = 100000000 ]'
-        [ "$(player status)" = Paused ] && [ "$(player metadata title)" = film.mkv ]
+        [ "$(player status)" = Paused ]; [ "$(player metadata title)" = film.mkv ]
         call $name /org/mpris/MediaPlayer2 org.freedesktop.DBus.Introspectable.Introspect | grep SetPosition
         player position 12; soon '[ "$(player position)" = 12.000000 ]'
         player position 5+; soon '[ "$(player position)" = 17.000000 ]'
@@ -73,11 +74,10 @@ struct DesktopTests {
         let home = try Home()
         defer { home.remove() }
         try Self.login.write(toFile: home.folder + "/login.py", atomically: true, encoding: .utf8)
-        try Self.script.write(toFile: home.folder + "/script", atomically: true, encoding: .utf8)
         try home.shell(
             "ffmpeg -v error -nostdin -f lavfi -i testsrc2=size=64x36:rate=10 -t 100 film.mkv"
         )
-        let outcome = try home.startShell("dbus-run-session -- bash -e script").finish()
+        let outcome = try home.startShell(Self.script, under: "dbus-run-session --").finish()
         #expect(outcome.code == 0, "\(outcome.errors)")
     }
 }

@@ -4,7 +4,7 @@ import Huddle
 import HuddleSQLite
 import Testing
 
-@Suite("Stored state", .serialized)
+@Suite("Stored state", .sideBySide, .serialized)
 struct DurabilityTests {
     private func sql(_ statement: String, in home: Home) throws -> String {
         try home.shell(

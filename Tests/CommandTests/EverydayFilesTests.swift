@@ -3,7 +3,7 @@ import Testing
 
 @testable import HuddleCommand
 
-@Suite("Files as people have them", .serialized)
+@Suite("Files as people have them", .sideBySide, .serialized)
 struct EverydayFilesTests {
     private let received = "Downloads/Huddle"
 
@@ -24,7 +24,7 @@ struct EverydayFilesTests {
             .joined()
             + "sub/run\n../sub\n"
         try room[1].eventually("huddle files get d diary")
-        #expect(try room[1].shell("cd \(received); ! [ -L d/out ]; \(listing)") == expected)
+        #expect(try room[1].shell("cd \(received); [ ! -L d/out ]; \(listing)") == expected)
         try room[0].shell("huddle down")
         try room[1].shell(
             "touch \(received)/d/sub/{run,new}; huddle down; huddle up --detach --loopback"
@@ -48,7 +48,7 @@ struct EverydayFilesTests {
             """
             exec 3>&1 >/dev/null
             huddle files get a.jpg b.jpg; huddle files get c.jpg here; huddle files get --all --into rest
-            ! huddle status | grep offers; [ ! -e b.jpg -a ! -e typo.jpg ]
+            huddle status | grep offers && false; [ ! -e b.jpg -a ! -e typo.jpg ]
             cat \(received)/a.jpg >&3; LC_ALL=C ls \(received) here rest | tr '\\n' '|' >&3
             """
         )

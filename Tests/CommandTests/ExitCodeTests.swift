@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@Suite("Exit codes — 00-overview.md, Conventions")
+@Suite("Exit codes — 00-overview.md, Conventions", .sideBySide)
 struct ExitCodeTests {
     struct Row: CustomTestStringConvertible, Sendable {
         var words: [String], code: Int32, says: String

@@ -2,7 +2,7 @@ import Foundation
 import MeshWire
 import Testing
 
-@Suite("A damaged example experiment does not pass")
+@Suite("A damaged example experiment does not pass", .sideBySide)
 struct ExperimentMutationTests {
     /// An example without its comments, and the random choices of its mutations.
     private struct Example {

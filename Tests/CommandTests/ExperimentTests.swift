@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@Suite("huddle lab")
+@Suite("huddle lab", .sideBySide)
 struct ExperimentTests {
     static let examples = URL(filePath: #filePath).deletingLastPathComponent()
         .appending(path: "../../Sources/Examples/Experiments").standardized.path
@@ -82,7 +82,7 @@ struct ExperimentTests {
     )
     func overSSH() throws {
         try withFile(Self.impossible) { home, _ in
-            let output = try home.shell(Home.throughSSH("x.json5 --json || test $? = 3"))
+            let output = try home.runLabThroughSSH("x.json5 --json || test $? = 3")
             #expect(try verdicts(output) == [true, true, true, false])
         }
     }

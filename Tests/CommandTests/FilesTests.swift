@@ -3,7 +3,7 @@ import Glibc
 import Huddle
 import Testing
 
-@Suite("Sending files", .serialized)
+@Suite("Sending files", .sideBySide, .serialized)
 struct FilesTests {
     private let received = "Downloads/Huddle"
 

@@ -1,6 +1,6 @@
 import Testing
 
-@Suite("Files that the released version wrote")
+@Suite("Files that the released version wrote", .sideBySide)
 struct FormatOneTests {
     /// Two members of "the den", a room with `--policy majority --survivor 1s`; the files are in base64.
     private static let members = [

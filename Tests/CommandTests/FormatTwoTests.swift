@@ -5,7 +5,7 @@ import Testing
 ///
 /// They removed a third member, merged after a partition and shared a file. Then Bob stopped, and Ada was
 /// killed, so that all her state is in SQLite's journal.
-@Suite("Files in format 2", .serialized)
+@Suite("Files in format 2", .sideBySide, .serialized)
 struct FormatTwoTests {
     private static let values = [
         #""key":"café","revision":"3-6fba572443eb0d80-13","value":"two\nlines""#,
@@ -80,6 +80,6 @@ struct FormatTwoTests {
             until grep -q "Guests open" page; do [ $SECONDS -lt 60 ]; sleep 0.05; done
             grep 7D:D7:6B:B7:3F:4E:9B:2C page
             """
-        try home.shell("unshare -rn bash -ec '\(script)'")
+        try home.shell(script, under: "unshare -rn")
     }
 }

@@ -3,6 +3,7 @@ import Testing
 
 @Suite(
     "Programs keep to the node's interfaces",
+    .sideBySide,
     .enabled(if: Lan.isAvailable && TestFilm.isPossible, "needs root, nft, mpv and ffmpeg")
 )
 struct GuestInterfaceTests {

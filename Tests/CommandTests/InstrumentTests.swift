@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("huddle ping, perf, top, fault, lab relay and metrics")
+@Suite("huddle ping, perf, top, fault, lab relay and metrics", .sideBySide)
 struct InstrumentTests {
     private func withRoom(_ body: (_ ada: Home, _ ben: Home) throws -> Void) throws {
         let (ada, ben) = (try Home(), try Home())

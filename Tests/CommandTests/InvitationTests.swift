@@ -2,7 +2,7 @@ import Foundation
 import Huddle
 import Testing
 
-@Suite("Invitations and unattended nodes")
+@Suite("Invitations and unattended nodes", .sideBySide)
 struct InvitationTests {
     private func withHomes(_ body: (Home, Home) throws -> Void) throws {
         let (host, guest) = (try Home(), try Home())

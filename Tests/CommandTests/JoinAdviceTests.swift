@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite("What a joining node is told", .serialized)
+@Suite("What a joining node is told", .sideBySide, .serialized)
 struct JoinAdviceTests {
     @Test(
         "a reusable link in an argument works with a warning; a single-use link or a file gets none"

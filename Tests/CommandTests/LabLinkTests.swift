@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("Links that change, and nodes with disks")
+@Suite("Links that change, and nodes with disks", .sideBySide)
 struct LabLinkTests {
     @Test("a link fault applies to its directions and its time, on top of the others")
     func linkFault() throws {

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@Suite("Programs in the lab")
+@Suite("Programs in the lab", .sideBySide)
 struct LabProgramTests {
     private static let sources = URL(filePath: #filePath).appending(path: "../../../Sources")
         .standardized.path
@@ -68,9 +68,9 @@ struct LabProgramTests {
             """
             \(Self.copyExample)
             sed -i 's/"kill"/"power-cut"/; s/lab: 1,/room: { durable: true },/' game.json5
-            \(Home.throughSSH("game.json5 --allow-programs >&2"))
             """
         )
+        try home.runLabThroughSSH("game.json5 --allow-programs >&2")
     }
 
     @Test("nothing runs without permission, or in simulation")

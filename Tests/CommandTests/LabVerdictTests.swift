@@ -9,7 +9,7 @@ extension Home {
     }
 }
 
-@Suite("huddle lab passes only on evidence")
+@Suite("huddle lab passes only on evidence", .sideBySide)
 struct LabVerdictTests {
     /// An experiment of three nodes and 6 s, with the expectations that must pass and fail.
     struct Row: CustomTestStringConvertible, Sendable {

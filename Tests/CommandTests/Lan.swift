@@ -61,13 +61,9 @@ enum Lan {
     static func run(_ script: String) throws -> String {
         let home = try Home()
         defer { home.remove() }
-        try "\(functions)\n\(script)\n".write(
-            toFile: "\(home.folder)/lan.sh",
-            atomically: true,
-            encoding: .utf8
-        )
         return try home.shell(
-            "timeout -s KILL 400 unshare -nmpf --mount-proc --kill-child bash lan.sh"
+            "\(functions)\n\(script)\n",
+            under: "timeout -s KILL 400 unshare -nmpf --mount-proc --kill-child"
         )
     }
 }

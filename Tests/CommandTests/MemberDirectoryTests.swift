@@ -6,7 +6,7 @@ import Testing
 
 @testable import HuddleControl
 
-@Suite("Resolving a member's name")
+@Suite("Resolving a member's name", .sideBySide)
 struct MemberDirectoryTests {
     private typealias Entry = MemberDirectory.Entry
 

@@ -3,7 +3,7 @@ import Huddle
 import HuddleControl
 import Testing
 
-@Suite("Removing and telling members apart", .serialized)
+@Suite("Removing and telling members apart", .sideBySide, .serialized)
 struct MembershipTests {
     private func fingerprint(_ home: Home) throws -> String {
         try #require(try home.run("keys", "--json").json["fingerprint"] as? String)

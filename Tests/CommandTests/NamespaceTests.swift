@@ -42,7 +42,7 @@ private struct Bridge {
     }
 }
 
-@Suite("Two machines on one network", .serialized)
+@Suite("Two machines on one network", .sideBySide, .serialized)
 struct NamespaceTests {
     @Test("they find each other by multicast with no address given, also after a restart")
     func multicast() throws {

@@ -1,6 +1,10 @@
 import Testing
 
-@Suite("Ordinary networks", .enabled(if: Lan.isAvailable, "needs root, namespaces and nft"))
+@Suite(
+    "Ordinary networks",
+    .sideBySide,
+    .enabled(if: Lan.isAvailable, "needs root, namespaces and nft")
+)
 struct NetworkTests {
     @Test(
         "a host with two interfaces and three addresses on one LAN is joined by code, and at each address"

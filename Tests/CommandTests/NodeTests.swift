@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 /// Real nodes on loopback, driven by the commands as a person would.
-@Suite("A node and its commands", .serialized)
+@Suite("A node and its commands", .sideBySide, .serialized)
 struct NodeTests {
     @Test("two people meet by code, chat, share values, leave; every answer has its shape")
     func meet() throws {

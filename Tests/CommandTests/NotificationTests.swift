@@ -10,6 +10,7 @@ private let hasBus = [
 
 @Suite(
     "Notifications, on a private bus",
+    .sideBySide,
     .enabled(if: hasBus, "needs dbus, python3-dbus and python3-gi")
 )
 struct NotificationTests {
@@ -68,8 +69,7 @@ struct NotificationTests {
             atomically: true,
             encoding: .utf8
         )
-        try script.write(toFile: room[1].folder + "/script", atomically: true, encoding: .utf8)
-        let run = try room[1].startShell("dbus-run-session -- bash -e script")
+        let run = try room[1].startShell(script, under: "dbus-run-session --")
         while let line = run.outputLine(), line != "invite" {}
         let guest = try await room[0].guest(of: room.link())
         try room[1].eventually("huddle status | grep 'session room.*guest'")

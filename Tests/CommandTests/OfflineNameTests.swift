@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("The names of offline members", .serialized)
+@Suite("The names of offline members", .sideBySide, .serialized)
 struct OfflineNameTests {
     private func fingerprint(_ home: Home) throws -> String {
         try #require(try home.run("keys", "--json").json["fingerprint"] as? String)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import HuddleWeb
 
-@Suite("Other users of the machine", .serialized)
+@Suite("Other users of the machine", .sideBySide, .serialized)
 struct OtherUserTests {
     private static let hasUsers =
         Lan.isAvailable && FileManager.default.isExecutableFile(atPath: "/usr/bin/python3")

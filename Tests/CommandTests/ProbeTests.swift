@@ -3,7 +3,7 @@ import Testing
 
 @testable import HuddleMeasurement
 
-@Suite("huddle ping and perf report true figures")
+@Suite("huddle ping and perf report true figures", .sideBySide)
 struct ProbeTests {
     private func withRoom(_ body: (_ ada: Home, _ ben: Home) throws -> Void) throws {
         let (ada, ben) = (try Home(), try Home())

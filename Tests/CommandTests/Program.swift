@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-/// The program under test: the binary that the package builds beside the tests.
+/// The program under test: `HUDDLE_PROGRAM`, or the binary that the package builds beside the tests.
 enum Program {
     /// What a run left.
     struct Outcome {
@@ -19,6 +19,7 @@ enum Program {
 
     /// The path of the binary.
     static let path: String = {
+        if let chosen = ProcessInfo.processInfo.environment["HUDDLE_PROGRAM"] { return chosen }
         let own =
             (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""
         let beside = own.split(separator: "/").dropLast().joined(separator: "/")

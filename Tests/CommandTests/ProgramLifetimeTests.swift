@@ -5,6 +5,7 @@ import Testing
 
 @Suite(
     "How long a node's programs run",
+    .sideBySide,
     .serialized,
     .enabled(if: TestFilm.isPossible, "needs mpv and ffmpeg"),
     .timeLimit(.minutes(3))

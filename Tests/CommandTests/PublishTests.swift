@@ -3,7 +3,7 @@ import Huddle
 import Testing
 
 /// `Tests/Python` has the other tests of these commands.
-@Suite("huddle publish and subscribe")
+@Suite("huddle publish and subscribe", .sideBySide)
 struct PublishTests {
     @Test(
         "lines and a large message cross a lossy network unchanged",

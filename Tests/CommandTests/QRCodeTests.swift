@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite("QR code", .enabled(if: TestFilm.find("zbarimg") != nil, "needs zbarimg"))
+@Suite("QR code", .sideBySide, .enabled(if: TestFilm.find("zbarimg") != nil, "needs zbarimg"))
 struct QRCodeTests {
     @Test("an invitation scans on light and dark terminals", arguments: [UInt8.min, .max])
     func scans(background: UInt8) throws {

@@ -3,7 +3,12 @@ import Testing
 
 /// Real time and a machine that others use: what speed decides has wide bounds here, and its figures are those
 /// that `huddle bench tcp` and `soak` print where nobody else works.
-@Suite("The transport on real links — 20-transport.md §5.6", .serialized, .timeLimit(.minutes(4)))
+@Suite(
+    "The transport on real links — 20-transport.md §5.6",
+    .sideBySide,
+    .serialized,
+    .timeLimit(.minutes(4))
+)
 struct RateLinkTests {
     private static let isLong = ProcessInfo.processInfo.environment["HUDDLE_LONG"] == "1"
 

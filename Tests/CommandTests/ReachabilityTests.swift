@@ -4,7 +4,7 @@ import Huddle
 import HuddleControl
 import Testing
 
-@Suite("Status without an answer from the others", .serialized)
+@Suite("Status without an answer from the others", .sideBySide, .serialized)
 struct ReachabilityTests {
     @Test("a peer that receives nothing is not shown as connected")
     func deafPeer() throws {

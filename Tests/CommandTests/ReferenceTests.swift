@@ -4,7 +4,7 @@ import Testing
 
 @testable import HuddleCommand
 
-@Suite("Generated reference and completions")
+@Suite("Generated reference and completions", .sideBySide)
 struct ReferenceTests {
     @Test("the manual's page is current; HUDDLE_REWRITE=1 updates it")
     func manual() throws {

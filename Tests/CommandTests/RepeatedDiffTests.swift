@@ -2,7 +2,7 @@ import Foundation
 import HuddleLab
 import Testing
 
-@Suite("Comparing repeated experiments")
+@Suite("Comparing repeated experiments", .sideBySide)
 struct RepeatedDiffTests {
     @Test(
         "intervals use Student's quantiles",

@@ -3,7 +3,7 @@ import Huddle
 import HuddleControl
 import Testing
 
-@Suite("Streams across a change of room", .serialized)
+@Suite("Streams across a change of room", .sideBySide, .serialized)
 struct RoomChangeTests {
     private func start(_ arguments: String..., in home: Home) throws -> Program.Running {
         try Program.start(arguments, home: home, input: nil, prefix: ["timeout", "60"])

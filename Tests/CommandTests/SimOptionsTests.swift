@@ -5,7 +5,7 @@ import Testing
 
 @testable import HuddleCommand
 
-@Suite("huddle sim options")
+@Suite("huddle sim options", .sideBySide)
 struct SimOptionsTests {
     private func parse(_ line: String) throws -> SimOptions {
         let command = try #require(commandTable.first { $0.name == "sim" })

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("The output of huddle sim --scenario")
+@Suite("The output of huddle sim --scenario", .sideBySide)
 struct SimOutputTests {
     private let room = "scenario pair\nnodes A B\nA create -> ok; B join via A -> ok\n"
 

@@ -3,7 +3,7 @@ import Testing
 
 @testable import HuddleBench
 
-@Suite("What the soak takes for a broken promise")
+@Suite("What the soak takes for a broken promise", .sideBySide)
 struct SoakLedgerTests {
     private typealias Channel = SoakLedger.Channel
 

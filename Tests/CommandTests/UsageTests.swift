@@ -5,7 +5,7 @@ import Testing
 
 @testable import HuddleCommand
 
-@Suite("Usage — 00-overview.md, The command line")
+@Suite("Usage — 00-overview.md, The command line", .sideBySide)
 struct UsageTests {
     @Test("every command has a help that ends well and fits 100 columns")
     func help() throws {

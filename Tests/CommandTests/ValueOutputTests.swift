@@ -2,7 +2,7 @@ import Foundation
 import Huddle
 import Testing
 
-@Suite("huddle values get")
+@Suite("huddle values get", .sideBySide)
 struct ValueOutputTests {
     @Test("writes exact bytes to a pipe, and escapes control characters on a terminal")
     func text() throws {

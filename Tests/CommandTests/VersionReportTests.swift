@@ -3,6 +3,7 @@ import Testing
 
 @Suite(
     "A peer with another protocol version",
+    .sideBySide,
     .enabled(if: system("unshare -rn ip link set lo up") == 0, "needs network namespaces")
 )
 struct VersionReportTests {
@@ -14,14 +15,13 @@ struct VersionReportTests {
         // invitations of other tests, one of which could have the code's slot.
         let report = try home.shell(
             #"""
-            unshare -rn bash -e <<'SCRIPT'
             ip link set lo up
             huddle up --detach --loopback --no-room --port 4000
             while printf '\x21\x63%62s' >/dev/udp/127.0.0.1/4000; do sleep 0.2; done &
             huddle join 07-4K9QXMC 2>&1 || echo "exit $?"
             kill $!
-            SCRIPT
-            """#
+            """#,
+            under: "unshare -rn"
         )
         #expect(report.hasSuffix("exit 1\n"))
         let log = try home.shell("cat state/huddle/node.log")

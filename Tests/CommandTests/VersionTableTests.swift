@@ -4,7 +4,7 @@ import Testing
 
 @testable import HuddleCommand
 
-@Suite("The manual's table of versions")
+@Suite("The manual's table of versions", .sideBySide)
 struct VersionTableTests {
     @Test("begins with this build, whose version no other protocol or format shares")
     func current() throws {

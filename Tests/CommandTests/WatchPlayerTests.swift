@@ -11,6 +11,7 @@ import Testing
 
 @Suite(
     "The player's controls, and sharing",
+    .sideBySide,
     .serialized,
     .enabled(if: TestFilm.isPossible, "needs mpv and ffmpeg")
 )

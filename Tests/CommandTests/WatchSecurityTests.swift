@@ -8,6 +8,7 @@ import Testing
 
 @Suite(
     "Secrets and certificates in huddle watch",
+    .sideBySide,
     .serialized,
     .enabled(if: TestFilm.isPossible, "needs mpv and ffmpeg")
 )

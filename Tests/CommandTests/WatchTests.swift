@@ -11,6 +11,7 @@ private let canPlay = ["mpv", "ffmpeg"].allSatisfy {
 /// Real players: `huddle watch` as people use it.
 @Suite(
     "A film with others",
+    .sideBySide,
     .serialized,
     .enabled(if: canPlay, "mpv and ffmpeg are Debian's packages of these names"),
     .timeLimit(.minutes(2))

@@ -7,7 +7,7 @@ import Testing
 
 @testable import HuddleCommand
 
-@Suite("What people type and read at 'huddle watch'")
+@Suite("What people type and read at 'huddle watch'", .sideBySide)
 struct WatchWordsTests {
     @Test(
         "a program's lines",

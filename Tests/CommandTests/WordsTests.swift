@@ -5,7 +5,7 @@ import Testing
 @testable import HuddleConsole
 
 /// What the commands say, held against what is so.
-@Suite("A command's words are true", .serialized)
+@Suite("A command's words are true", .sideBySide, .serialized)
 struct WordsTests {
     @Test("the name given to one 'up' is that of the next")
     func rememberedName() throws {

@@ -1,7 +1,7 @@
 import Glibc
 import Testing
 
-@Suite("Commands that cannot change a file")
+@Suite("Commands that cannot change a file", .sideBySide)
 struct WriteFailureTests {
     /// The command, without root's exemption from file permissions.
     private let huddle: String =

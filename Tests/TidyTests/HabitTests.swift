@@ -77,6 +77,13 @@ import Testing
         }
     }
 
+    @Test("no suite of command tests blocks the shared threads") func commandSuites() {
+        for file in SourceTree.tests
+        where file.module == "CommandTests" && file.mentions(["@Test"]) {
+            #expect(file.mentions([".sideBySide", ".alone"]), "\(file.path)")
+        }
+    }
+
     @Test("every fuzz target has the entry point of libFuzzer") func fuzzTargets() {
         let targets = SourceTree.paths(under: "Tools") { $0 == "swift" }
         #expect(targets.count > 1)
