@@ -90,7 +90,7 @@ extension Node {
         }
     }
 
-    func waitForSharedSession() async { await scope.sharedJoin?.value }
+    package func waitForSharedSession() async { await scope.sharedJoin?.value }
 
     @discardableResult
     func joinSession(

@@ -13,9 +13,7 @@ final class ControlConnection {
     }
 
     let id: Int
-    /// The tasks of the unanswered requests, which are numbered in order of arrival.
-    var tasks: [Int: Task<Void, Never>] = [:]
-    var lastRequest: Int = 0
+    let requests: RequestScheduler
     var topics: Set<String> = []
     /// The tasks that serve its subscriptions to values.
     var watches: [Int: Task<Void, Never>] = [:]
@@ -25,10 +23,10 @@ final class ControlConnection {
     var importBatch: ImportBatch = ImportBatch()
     /// Events that must follow the response to their subscription.
     var owed: [String] = []
-    /// Created by the first request that needs them.
-    var (publisher, subscriptions): (Publisher?, SubscriptionTable?)
     /// Whether its requests wait in the socket, because it has sent too much.
     var isPaused: Bool = false { didSet { updateInterest() } }
+    /// Whether its requests wait in the socket, because too many wait for their turn.
+    var isQueueFull: Bool = false { didSet { updateInterest() } }
     /// Whether the client has closed, or the connection cannot go on.
     private(set) var isOver: Bool = false
 
@@ -41,7 +39,14 @@ final class ControlConnection {
     private var interest: (reads: Bool, writes: Bool) = (true, false)
     private var drainWaiters: [CheckedContinuation<Void, Never>] = []
 
-    init(id: Int, socket: UnixConnection, registration: LoopRegistration, loop: EventLoop) {
+    init(
+        id: Int,
+        socket: UnixConnection,
+        registration: LoopRegistration,
+        loop: EventLoop,
+        requests: RequestScheduler
+    ) {
+        self.requests = requests
         (self.id, self.socket, self.registration, self.loop) = (id, socket, registration, loop)
     }
 
@@ -111,13 +116,15 @@ final class ControlConnection {
         if isDrained { waiter.resume() } else { drainWaiters.append(waiter) }
     }
 
+    /// Stops watching the socket, which is always ready once the client has gone.
+    func stopPolling() { loop.remove(registration) }
+
     /// Stops everything that runs for this client.
     func close() {
-        loop.remove(registration)
-        for task in Array(tasks.values) + watches.values { task.cancel() }
+        stopPolling()
+        for task in watches.values { task.cancel() }
         for reader in readers.values { reader.task?.cancel() }
-        publisher?.assumeIsolated { $0.close() }
-        subscriptions?.assumeIsolated { $0.close() }
+        requests.assumeIsolated { $0.close() }
         for waiter in exchange(&drainWaiters, with: []) { waiter.resume() }
     }
 
@@ -128,7 +135,7 @@ final class ControlConnection {
     }
 
     private func updateInterest() {
-        let wanted: (reads: Bool, writes: Bool) = (!isPaused, !isDrained)
+        let wanted: (reads: Bool, writes: Bool) = (!isPaused && !isQueueFull, !isDrained)
         guard wanted != interest else { return }
         interest = wanted
         if (try? loop.modify(registration, readable: wanted.reads, writable: wanted.writes)) == nil

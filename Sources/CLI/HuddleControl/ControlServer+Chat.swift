@@ -1,5 +1,6 @@
 package import Huddle
 import MeshCrypto
+import MeshNet
 import MeshWire
 
 /// The chat of a node: the newest lines, and whether the node takes part.
@@ -36,10 +37,20 @@ extension ChatReceipt {
 extension ControlServer {
     // MARK: Chat
 
-    func sendChat(_ text: String, guest: String?) async throws -> ChatReceipt {
+    func sendChat(
+        _ text: String,
+        guest: String?,
+        on connection: Int,
+        receivedAt arrival: Instant
+    ) async throws -> ChatReceipt {
         try ChatReceipt.checkLength(of: text)
-        let session = try await enterChat()
-        await waitForListeners(session)
+        let session: Session = try await holding(.room, on: connection) {
+            // In a running chat the time in the queue counts, so that a batch of lines waits only once.
+            let waited: Duration = chat.session == nil ? .zero : loop.now - arrival
+            let session: Session = try await enterChat()
+            await waitForListeners(session, for: .seconds(2) - waited)
+            return session
+        }
         let own = await session.localParticipant
         let others = await session.participants.filter { $0.id != own?.id }
         // A member that is away had no chance to enter the chat. One that is present and stays out is a
@@ -86,9 +97,10 @@ extension ControlServer {
         publish("chat", hasJoined ? .joined : .left, ChatEvent(from: name))
     }
 
-    /// Waits until every present member takes part, for at most 2 s: they enter by themselves.
-    private func waitForListeners(_ session: Session) async {
-        for _ in 0..<40 {
+    /// Waits until every present member takes part, for at most `timeout`: they enter by themselves.
+    private func waitForListeners(_ session: Session, for timeout: Duration) async {
+        let deadline: Instant = loop.now + timeout
+        while loop.now < deadline, !Task.isCancelled {
             let listeners = Set(await session.participants.map(\.node))
             let present = await node.members.filter(\.isPresent).map(\.node)
             guard !present.allSatisfy(listeners.contains) else { return }

@@ -11,7 +11,8 @@ extension ControlServer {
         to: [String],
         cut: [String],
         direction: String?,
-        duration: String?
+        duration: String?,
+        on connection: Int
     ) async throws -> FaultList {
         let cuts = try await peers(cut, field: "cut")
         let targets: [FaultPeer?] = to.isEmpty ? [nil] : try await peers(to, field: "to")
@@ -23,9 +24,11 @@ extension ControlServer {
         let expiry: Instant?
         do {
             // A trace file is not read on the node's thread.
-            parser = try await Task.detached {
-                try text.map(ConditionsParser.init(loadingFilesOf:))
-            }.value
+            parser = try await holding(.all, on: connection) {
+                try await Task.detached {
+                    try text.map(ConditionsParser.init(loadingFilesOf:))
+                }.value
+            }
             expiry = try duration.map { try loop.now + FaultUnits.time($0, "for") }
         } catch {
             throw ControlFailure("fault", "\(error)", exit: 2)

@@ -7,7 +7,13 @@ import MeshWire
 
 extension ControlServer {
     /// Executes a request, and returns the body of its response if it has one.
-    func perform(_ request: Request, on connection: Int) async throws -> (any Encodable)? {
+    ///
+    /// A step that waits before the request has taken effect must run in ``holding(_:on:_:)``.
+    func perform(
+        _ request: Request,
+        on connection: Int,
+        receivedAt arrival: Instant
+    ) async throws -> (any Encodable)? {
         switch request {
         case .status: return await status()
         case .peers: return try await peers()
@@ -20,7 +26,8 @@ extension ControlServer {
         case .joinRoom(let target, let address, let more):
             return try await joinRoom(
                 target,
-                at: parse([address].compactMap(\.self) + (more ?? []))
+                at: parse([address].compactMap(\.self) + (more ?? [])),
+                on: connection
             )
         case .dialMembers(let addresses): return try await dialMembers(at: parse(addresses))
         case .adoptPrimary: return try await adoptPrimary()
@@ -44,7 +51,8 @@ extension ControlServer {
                 to: to ?? [],
                 cut: cut ?? [],
                 direction: direction,
-                duration: duration
+                duration: duration,
+                on: connection
             )
         case .removeFault(let number): return try await removeFault(number)
         case .clearFaults(let cutsOnly):
@@ -53,7 +61,8 @@ extension ControlServer {
         case .probe(let plan): try await whileInRoom { try await $0.probe(plan, on: connection) }
         case .listFaults: return await listFaults()
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
-        case .sendChat(let text, let guest): return try await sendChat(text, guest: guest)
+        case .sendChat(let text, let guest):
+            return try await sendChat(text, guest: guest, on: connection, receivedAt: arrival)
         case .sendFile(let path, let to, let guest):
             return try await sendFile(path, to: to ?? [], guest: guest)
         case .acceptFile(let file, let folder):
@@ -73,7 +82,8 @@ extension ControlServer {
             return ValueList(values: all.map { ValueInfo($0.key, $0.value) })
         case .importValues(let values, let session, let replace, let more):
             guard let all = try collect(values, on: connection, isLast: more != true) else { break }
-            return try await importValues(all, in: session, isReplacing: replace == true)
+            let target: Values = try await writeValues(session, on: connection)
+            return try await importValues(all, into: target, isReplacing: replace == true)
         case .setValue(
             let key,
             let value,
@@ -84,9 +94,17 @@ extension ControlServer {
             let encoding
         ):
             let bytes: [UInt8] = try bytes(of: value, encoding: encoding)
-            return try await setValue(key, bytes, in: session, if: expect(absent, old, revision))
+            let expected: Values.Expectation = try expect(absent, old, revision)
+            let values: Values = try await writeValues(session, on: connection)
+            let written: Revision = try await values.set(key, to: bytes, if: expected)
+            return WrittenValue(key: key, revision: written.description)
         case .deleteValue(let key, let session, let absent, let old, let revision):
-            return try await deleteValue(key, in: session, if: expect(absent, old, revision))
+            let expected: Values.Expectation = try expect(absent, old, revision)
+            return try await deleteValue(
+                key,
+                in: writeValues(session, on: connection),
+                if: expected
+            )
         case .listConflicts(let session, let local): return try await listConflicts(session, local)
         case .acknowledgeConflict(let key, let about, let session, let local):
             return try await acknowledge(key ?? "", about: about ?? "value", session, local)

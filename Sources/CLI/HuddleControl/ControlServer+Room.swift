@@ -40,10 +40,14 @@ extension ControlServer {
         )
     }
 
-    func joinRoom(_ text: String, at addresses: [SocketAddress]) async throws -> EnteredRoom {
+    func joinRoom(
+        _ text: String,
+        at addresses: [SocketAddress],
+        on connection: Int
+    ) async throws -> EnteredRoom {
         var invitation: Invitation = try Invitation(text)
         invitation.addresses = addresses
-        let unused = await leaveUnusedRoom()
+        let unused = await holding(.room, on: connection) { await leaveUnusedRoom() }
         defer { if unused != nil { isReplacingRoom = false } }
         let room: Room
         do throws(JoinError) {

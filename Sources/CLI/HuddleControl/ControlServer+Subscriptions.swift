@@ -7,7 +7,7 @@ extension ControlServer {
     func subscribe(_ id: Int, to topic: String, session: String?, key: String?) async throws {
         switch topic {
         case "chat":
-            _ = try await enterChat()
+            _ = try await holding(.room, on: id) { try await enterChat() }
             let connection: ControlConnection? = connection(id)
             connection?.topics.insert(topic)
             connection?.owed += chat.history.map { Line.event(.chat, $0) }

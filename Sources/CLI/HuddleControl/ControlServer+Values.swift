@@ -25,22 +25,11 @@ extension ControlServer {
         }
     }
 
-    func setValue(
-        _ key: String,
-        _ value: [UInt8],
-        in session: String?,
-        if expected: Values.Expectation
-    ) async throws -> WrittenValue {
-        let revision = try await writeValues(session).set(key, to: value, if: expected)
-        return WrittenValue(key: key, revision: revision.description)
-    }
-
     func importValues(
         _ batch: ImportBatch,
-        in session: String?,
+        into values: Values,
         isReplacing: Bool
     ) async throws -> ImportedValues {
-        let values: Values = try await writeValues(session)
         var others: [String] = []
         if isReplacing {
             try await node.catchUp()
@@ -56,10 +45,9 @@ extension ControlServer {
 
     func deleteValue(
         _ key: String,
-        in session: String?,
+        in values: Values,
         if expected: Values.Expectation
     ) async throws -> WrittenValue {
-        let values: Values = try await writeValues(session)
         if expected == .anything {
             guard try await values.deletePresent(key) else { throw noValue(key) }
         } else {
@@ -87,13 +75,16 @@ extension ControlServer {
     }
 
     /// A session's values, after joining it as a writer must.
-    private func writeValues(_ name: String?) async throws -> Values {
-        guard let name, name != "room" else {
-            return try await requireRoom().standingSession("room").values
+    func writeValues(_ name: String?, on connection: Int) async throws -> Values {
+        try await holding(.room, on: connection) {
+            guard let name, name != "room" else {
+                await node.waitForSharedSession()
+                return try await requireRoom().standingSession("room").values
+            }
+            let session: Session = try await session(name)
+            try await session.join()
+            return session.values
         }
-        let session: Session = try await session(name)
-        try await session.join()
-        return session.values
     }
 }
 

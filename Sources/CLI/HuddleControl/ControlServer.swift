@@ -198,7 +198,8 @@ package actor ControlServer {
                 id: id,
                 socket: socket,
                 registration: registration,
-                loop: loop
+                loop: loop,
+                requests: RequestScheduler(for: ControlPeer(server: self, connection: id))
             )
         } catch {
             return  // the socket closes as it goes out of scope
@@ -209,64 +210,43 @@ package actor ControlServer {
         guard let connection = connections[id] else { return }
         if readiness.isWritable { connection.flush() }
         if readiness.isReadable || readiness.isClosed { receive(from: connection) }
-        if connection.isOver { close(id) }
+        closeIfOver(id)
     }
 
     private func receive(from connection: ControlConnection) {
         connection.receive()
-        while let frame = connection.nextFrame() { take(frame, connection) }
-    }
-
-    private func take(_ frame: ControlConnection.Frame, _ connection: ControlConnection) {
-        let (line, json): ([UInt8], JSON) = (frame.line, frame.json)
-        do {
-            if let request = try MessageRequest(json, payloads: frame.payloads) {
-                return route(request, id: json["id"], of: connection)
-            }
-        } catch {
-            return send(Line.failure(error, id: json["id"]), to: connection)
-        }
-        guard connection.tasks.count < ControlMessage.pendingMaximum else {
-            let failure = ControlFailure("busy", "too many pending requests on this connection")
-            return send(Line.failure(failure, id: json["id"]), to: connection)
-        }
-        connection.lastRequest += 1
-        let (id, number): (Int, Int) = (connection.id, connection.lastRequest)
-        // Without a preference, the room's answer would reach the task by way of another thread.
-        // Other requests may block or compute for long, so they keep off the node's thread.
-        connection.tasks[number] =
-            if json["op"]?.text?.hasPrefix("values.") == true {
-                Task(executorPreference: node.executor) {
-                    await self.serve(line, json, number: number, on: id)
-                }
-            } else {
-                Task { await self.serve(line, json, number: number, on: id) }
-            }
-    }
-
-    /// Passes a request on without a task, so that a connection's messages keep their order.
-    private func route(_ request: MessageRequest, id: JSON?, of connection: ControlConnection) {
-        let client: ControlPeer = ControlPeer(server: self, connection: connection.id)
-        switch request {
-        case .publish(let request):
-            connection.publisher = connection.publisher ?? Publisher(for: client)
-            connection.publisher?.assumeIsolated { $0.publish(request, id: id) }
-        case .subscription(let request):
-            connection.subscriptions = connection.subscriptions ?? SubscriptionTable(for: client)
-            connection.subscriptions?.assumeIsolated { $0.handle(request, id: id) }
+        while let frame = connection.nextFrame() {
+            connection.requests.assumeIsolated { $0.submit(frame) }
         }
     }
 
-    private func serve(_ line: [UInt8], _ json: JSON, number: Int, on id: Int) async {
+    /// Runs a step that a request needs before it can take effect, so that later requests do not overtake it.
+    func holding<Value>(
+        _ hold: RequestHold,
+        on id: Int,
+        _ step: () async throws -> Value
+    ) async rethrows -> Value {
+        let requests: RequestScheduler? = connections[id]?.requests
+        requests?.acquire(hold)
+        defer { requests?.release(hold) }
+        return try await step()
+    }
+
+    /// Executes a request and sends its response.
+    func respond(
+        to request: Request,
+        id requestID: JSON?,
+        on id: Int,
+        receivedAt arrival: Instant
+    ) async {
         let answer: String
         do {
-            let request = try Request(line: line, json: json)
-            answer = Line.success(try await perform(request, on: id), id: json["id"])
+            let body: (any Encodable)? = try await perform(request, on: id, receivedAt: arrival)
+            answer = Line.success(body, id: requestID)
         } catch {
-            answer = Line.failure(ControlFailure(describing: error), id: json["id"])
+            answer = Line.failure(ControlFailure(describing: error), id: requestID)
         }
         guard let connection = connections[id] else { return }
-        connection.tasks[number] = nil
         send(answer, to: connection)
         for event in connection.owed { send(event, to: connection) }
         connection.owed = []
@@ -299,12 +279,19 @@ package actor ControlServer {
         // A client that has gone may have left acknowledgments in the socket.
         Task {
             if let connection = self.connections[id] { self.receive(from: connection) }
-            self.close(id)
+            self.closeIfOver(id)
         }
     }
 
     private func send(_ line: String, to connection: ControlConnection) {
         withConnection(connection.id) { $0.send(line) }
+    }
+
+    /// Closes a connection that is over, once the requests that it sent before have begun.
+    func closeIfOver(_ id: Int) {
+        guard let connection = connections[id], connection.isOver else { return }
+        let isSettled: Bool = connection.requests.assumeIsolated { $0.isSettled }
+        if isSettled { close(id) } else { connection.stopPolling() }
     }
 
     private func close(_ id: Int) { connections.removeValue(forKey: id)?.close() }

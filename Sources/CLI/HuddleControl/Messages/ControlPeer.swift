@@ -19,6 +19,22 @@ struct ControlPeer: Sendable {
     /// Stops or resumes the reading of requests.
     func setPaused(_ isPaused: Bool) { use { $0.isPaused = isPaused } }
 
+    func setQueueFull(_ isFull: Bool) { use { $0.isQueueFull = isFull } }
+
+    func closeIfOver() { server.assumeIsolated { $0.closeIfOver(connection) } }
+
+    /// Runs `step` in a task, and delays the client's later requests to the room until it has finished.
+    func runInOrder(_ step: @escaping @Sendable () async -> Void) {
+        let requests: RequestScheduler? = server.assumeIsolated {
+            $0.connection(connection)?.requests
+        }
+        requests?.acquire(.room)
+        Task(executorPreference: server.node.executor) {
+            await step()
+            await requests?.endHold(.room)
+        }
+    }
+
     /// Returns when the connection has been drained, although it may have filled again.
     func waitUntilDrained() async {
         await withCheckedContinuation { waiter in

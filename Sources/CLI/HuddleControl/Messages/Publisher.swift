@@ -49,8 +49,6 @@ actor Publisher {
     private let client: ControlPeer
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
-    /// The requests behind one that waits for its session or for the lookup of a name.
-    private var backlog: [(number: Int, request: MessageRequest.Publish)] = []
     private var sessions: [String: Session] = [:]
     private var (waitingBytes, unanswered): (Int, Int) = (0, 0)
     private var (isPaused, isClosed): (Bool, Bool) = (false, false)
@@ -73,13 +71,14 @@ actor Publisher {
         )
         (waitingBytes, unanswered) = (waitingBytes + bytes, unanswered + 1)
         let keys: [NodeID]? = request.to?.compactMap(NodeID.init(fingerprint:))
-        if backlog.isEmpty, keys?.count == request.to?.count,
+        if keys?.count == request.to?.count,
             let session = sessions[request.session], session.isJoined
         {
             send(request.publication, number: lastNumber, in: session, to: keys)
         } else {
-            backlog.append((lastNumber, request))
-            if backlog.count == 1 { Task { await self.sendBacklog() } }
+            client.runInOrder { [lastNumber] in
+                await self.resolveAndSend(request, number: lastNumber)
+            }
         }
         updatePause()
     }
@@ -102,17 +101,15 @@ actor Publisher {
         }
     }
 
-    private func sendBacklog() async {
-        while let (number, request) = backlog.first {
-            do {
-                let session: Session = try await session(request.session)
-                var keys: [NodeID]? = request.to.map { _ in [] }
-                for name in request.to ?? [] { keys?.append(try await client.server.member(name)) }
-                send(request.publication, number: number, in: session, to: keys)
-            } catch {
-                fail(number, ControlFailure(describing: error))
-            }
-            backlog.removeFirst()
+    /// Sends a request whose session must be joined first, or whose recipients are given by name.
+    private func resolveAndSend(_ request: MessageRequest.Publish, number: Int) async {
+        do {
+            let session: Session = try await session(request.session)
+            var keys: [NodeID]? = request.to.map { _ in [] }
+            for name in request.to ?? [] { keys?.append(try await client.server.member(name)) }
+            send(request.publication, number: number, in: session, to: keys)
+        } catch {
+            fail(number, ControlFailure(describing: error))
         }
     }
 

@@ -26,8 +26,6 @@ actor SubscriptionTable {
 
     private let client: ControlPeer
     private var entries: [Int: Entry] = [:]
-    /// The number of subscriptions that wait for their session.
-    private var openingCount: Int = 0
     private var lastNumber: Int = 0
     private var isClosed: Bool = false
 
@@ -41,13 +39,12 @@ actor SubscriptionTable {
     func handle(_ request: MessageRequest.Subscription, id: JSON?) {
         switch request {
         case .open(let source):
-            guard entries.count + openingCount < Self.limit else {
+            guard entries.count < Self.limit else {
                 let message: String =
                     "a connection has at most \(Self.limit) subscriptions to messages"
                 return client.send(Line.failure(ControlFailure("tooMany", message), id: id))
             }
-            openingCount += 1
-            Task { await self.open(source, id: id) }
+            client.runInOrder { await self.open(source, id: id) }
         case .acknowledge(let number, let count):
             guard (1..<lastNumber + 1).contains(number) else { return refuse(number, id: id) }
             if let entry = entries[number], entry.request.acknowledges,
@@ -89,7 +86,6 @@ actor SubscriptionTable {
     }
 
     private func open(_ source: MessageRequest.Source, id: JSON?) async {
-        defer { openingCount -= 1 }
         do {
             let session: Session = try await client.join(source.session)
             let feed: MessageFeed = await session.feed(on: source.channel, mode: source.mode)

@@ -1,0 +1,51 @@
+// How each request is ordered among those of its connection.
+extension Request {
+    var scope: RequestScope {
+        switch self {
+        case .status, .peers, .setFault, .removeFault, .clearFaults, .listFaults: .node
+        default: .room
+        }
+    }
+
+    /// The hold that lasts until the response, for a request whose outcome decides what later ones do.
+    var holdUntilAnswered: RequestHold? {
+        switch self {
+        case .createRoom, .leaveRoom, .startActivity, .startSession, .joinSession, .leaveSession,
+            .endSession, .acceptFile, .declineFile:
+            .room
+        default: readsBeforeWriting ? .room : nil
+        }
+    }
+
+    var writesValues: Bool {
+        switch self {
+        case .setValue, .deleteValue, .importValues: true
+        default: false
+        }
+    }
+
+    /// Whether it asks the room for current values, which must include the connection's earlier writes.
+    var readsCurrentValues: Bool {
+        switch self {
+        case .getValue(_, _, let local), .listValues(_, let local): local != true
+        default: readsBeforeWriting
+        }
+    }
+
+    /// Whether it first reads the values that it then deletes.
+    private var readsBeforeWriting: Bool {
+        switch self {
+        case .deleteValue(_, _, let ifAbsent, nil, nil): ifAbsent != true
+        case .importValues(_, _, let replace, _): replace == true
+        default: false
+        }
+    }
+
+    /// Whether it hashes files or generates load, which must not happen on the node's thread.
+    var isHeavy: Bool {
+        switch self {
+        case .sendFile, .acceptFile, .probe: true
+        default: false
+        }
+    }
+}
