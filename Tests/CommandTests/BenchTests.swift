@@ -52,12 +52,23 @@ struct BenchTests {
         #expect(memory[0].figure > 1 && memory[0].figure <= 16, "\(memory[0].figure)")
     }
 
+    @Test("failover is timed with a frozen leader, which the room then replaces")
+    func silentFailover() throws {
+        let result = try Program.run([
+            "bench", "failover", "--silent", "--nodes", "3", "--trials", "2", "--json",
+        ])
+        #expect(result.code == 0 && result.json["silent"] as? Bool == true, "\(result.errors)")
+        #expect((result.json["processes"] as? [String: Any])?["count"] as? Int == 2)
+        // In virtual time, a closed port ends the wait within 70 ms.
+        #expect((result.json["simulated"] as? [String: Any])?["p50"] as? Double ?? 0 > 100)
+    }
+
     @Test("options of another measurement are refused with its name")
     func options() throws {
         for (arguments, word) in [
             (["thin", "--nodes", "3"], "failover"), (["ping", "--seconds", "3"], "bulk"),
             (["bulk", "--seconds", "0"], "1 to 600"), (["bulk", "--journal"], "activities"),
-            (["soak", "--rate", "10"], "tcp"),
+            (["soak", "--rate", "10"], "tcp"), (["ping", "--silent"], "failover"),
         ] {
             let result = try Program.run(["bench"] + arguments)
             #expect(result.code == 2, "\(arguments)")

@@ -11,6 +11,7 @@ package struct Benchmark {
     package var isJSON: Bool = false
     package var keepsFolder: Bool = false
     package var isOfJournal: Bool = false
+    package var isLeaderSilent: Bool = false
     package var seconds: Int?
     package var megabitsPerSecond: Int?
     package var nodes: [Int]?
@@ -54,6 +55,7 @@ package struct Benchmark {
                 sizes: nodes ?? [3, 5, 16],
                 trials: trials ?? 20,
                 percent: lossPercent,
+                isLeaderSilent: isLeaderSilent,
                 isJSON: isJSON,
                 keepsFolder: keepsFolder
             ).run()

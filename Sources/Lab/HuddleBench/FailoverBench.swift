@@ -15,6 +15,8 @@ struct FailoverBench {
     let sizes: [Int]
     let trials: Int
     let percent: Int
+    /// Whether the leader is frozen with its port open, so that its host reports nothing to the others.
+    let isLeaderSilent: Bool
     let isJSON: Bool
     let keepsFolder: Bool
 
@@ -29,7 +31,9 @@ struct FailoverBench {
         var fault = "delay \(text(delay.mean)) jitter \(text(delay.jitter))"
         if percent > 0 { fault += " loss \(percent)%" }
         if !isJSON {
-            Terminal.print("time from killing the leader (SIGKILL) to the next accepted write, ms")
+            let cause: String =
+                isLeaderSilent ? "freezing the leader (SIGSTOP)" : "killing the leader (SIGKILL)"
+            Terminal.print("time from \(cause) to the next accepted write, ms")
             Terminal.print(Style.dim("faults injected on every link: \(fault)"))
         }
         for nodes in sizes {
@@ -59,10 +63,11 @@ struct FailoverBench {
             let survivors = stage.nodes.filter { $0 !== leader }
             let writer = survivors[Int(chance.next() % UInt64(survivors.count))]
             let killed = SystemClock.now()
-            leader.kill()
+            if isLeaderSilent { leader.freeze() } else { leader.kill() }
             let write: Request = .setValue(key: "after", value: "\(samples.values.count)")
             try writer.ask(write, within: .seconds(20))
             samples.values.append((SystemClock.now() - killed).milliseconds)
+            if isLeaderSilent { leader.kill() }
             try stage.restart(leader)
         }
         return samples
@@ -103,7 +108,7 @@ struct FailoverBench {
         var result = FigureBatch.Result()
         Parallel.inOrder(0...UInt64(batches.count - 1), jobs: Parallel.cores) {
             var batch: FigureBatch = batches[Int($0)]
-            batch.reportsClosedPorts = true
+            batch.reportsClosedPorts = !isLeaderSilent
             return batch.run()
         } body: {
             result.add($0)
@@ -125,6 +130,7 @@ struct FailoverBench {
             let object = JSON.object([
                 JSON.Member("nodes", .number(Double(nodes))),
                 JSON.Member("lossPercent", .number(Double(percent))),
+                JSON.Member("silent", .bool(isLeaderSilent)),
                 JSON.Member("processes", three(real)),
                 JSON.Member("simulated", three(simulated)),
                 JSON.Member("distance", .number(distance)),

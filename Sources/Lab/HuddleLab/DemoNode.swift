@@ -122,6 +122,9 @@ package final class DemoNode {
         connection = nil
     }
 
+    /// Stops the process without closing its sockets.
+    package func freeze() { process?.signalGroup(SIGSTOP) }
+
     /// Ends the process as a crash does, and waits until it is gone.
     func crash() {
         kill()

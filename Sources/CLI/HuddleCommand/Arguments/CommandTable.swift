@@ -728,6 +728,7 @@ let commandTable: [CommandSpecification] = [
                 "number of trials (default: failover 20, playback 10)"
             ),
             .value("--loss", "P", "packet loss in percent (default: 0)"),
+            .flag("--silent", "failover: freeze the leader, as if its host had lost power"),
             .flag("--keep", "keep the nodes' temporary folder and logs"),
             .value(
                 "--seconds",

@@ -30,12 +30,11 @@ enum BenchCommand {
                 option != "--loss" ? "failover and playback" : "failover"
             throw .usage("\(option) applies only to \(owners), not to \(verb)", command: "bench")
         }
-        let isTimed = ["bulk", "messages", "fast", "fanout", "tcp", "soak", "playback"].contains(
-            verb
-        )
+        let isTimed = ["bulk", "lossy", "messages", "fast", "fanout", "tcp", "soak", "playback"]
+            .contains(verb)
         guard isTimed || !invocation.has("--seconds") else {
             throw .usage(
-                "--seconds applies only to bulk, messages, fast, fanout, tcp, soak and "
+                "--seconds applies only to bulk, lossy, messages, fast, fanout, tcp, soak and "
                     + "playback, not to \(verb)",
                 command: "bench"
             )
@@ -43,7 +42,11 @@ enum BenchCommand {
         guard verb == "tcp" || verb == "swarm" || !invocation.has("--rate") else {
             throw .usage("--rate applies only to tcp and swarm, not to \(verb)", command: "bench")
         }
+        guard verb == "failover" || !invocation.has("--silent") else {
+            throw .usage("--silent applies only to failover, not to \(verb)", command: "bench")
+        }
         var bench: Benchmark = Benchmark()
+        bench.isLeaderSilent = invocation.has("--silent")
         bench.isJSON = invocation.wantsJSON
         bench.keepsFolder = invocation.has("--keep")
         bench.isOfJournal = invocation.has("--journal")
@@ -64,6 +67,7 @@ enum BenchCommand {
             let digits = text.hasSuffix("%") ? String(text.dropLast()) : text
             bench.lossPercent = try number(digits, "--loss", 0...90)
         }
+        BuildNotice.warnIfUnoptimized()
         return try await bench.run(verb)
     }
 

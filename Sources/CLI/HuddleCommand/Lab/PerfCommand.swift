@@ -59,6 +59,7 @@ enum PerfCommand {
             try (invocation.number("--seconds", in: 1...86_400) ?? 10) * probesPerSecond + 1
         plan.intervalMilliseconds = 1000 / Double(probesPerSecond)
         plan.load = invocation.has("--reverse") ? .receive : .send
+        BuildNotice.warnIfUnoptimized()
         var samples: [ProbeSample] = []
         var boundary: Int = 0
         let interruption: Int32? = try measurement.run(plan) { sample in
