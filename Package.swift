@@ -39,14 +39,13 @@ func layer(
 
 /// A test target; it may reach every module it names.
 ///
-/// `Tools/test` builds all for release; tests themselves gain nothing from it, and are built sooner without.
 /// `files` are folders of data that its tests open where they stand.
 func tests(_ name: String, _ dependencies: [Target.Dependency], files: [String] = []) -> Target {
     .testTarget(
         name: name,
         dependencies: dependencies + ["TestSupport"],
         exclude: files,
-        swiftSettings: common + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+        swiftSettings: common
     )
 }
 
@@ -275,12 +274,7 @@ let package = Package(
         tests("MeshWireTests", ["MeshWire"]),
         tests("MeshCryptoTests", ["MeshCrypto", "MeshWire"]),
         tests("MeshTransportTests", ["MeshTransport", "MeshCrypto", "MeshFaults", "MeshWire"]),
-        // Optimized, unlike other tests: its own cluster simulation runs hundreds of seeds.
-        .testTarget(
-            name: "MeshConsensusTests",
-            dependencies: ["MeshConsensus", "MeshFaults", "MeshWire", "TestSupport"],
-            swiftSettings: common
-        ),
+        tests("MeshConsensusTests", ["MeshConsensus", "MeshFaults", "MeshWire"]),
         tests("MeshSessionTests", ["MeshSession", "MeshConsensus", "MeshTimeline", "MeshWire"]),
         tests("MeshContentTests", ["MeshContent", "MeshFaults", "MeshWire"]),
         tests(
@@ -388,16 +382,45 @@ let package = Package(
     ]
 )
 
-/// Adds a setting to the selected targets.
+// There are three builds: an ordinary debug build, the shipped release build, and the checked build,
+// which is a release build with HUDDLE_CHECKED=1.
+
+/// Adds compiler flags to the release build of the selected targets.
 @MainActor
-func add(_ setting: SwiftSetting, where isSelected: (Target) -> Bool = { _ in true }) {
+func addReleaseFlags(_ flags: [String], where isSelected: (Target) -> Bool) {
     for target in package.targets where target.type != .system && isSelected(target) {
+        let setting: SwiftSetting = .unsafeFlags(flags, .when(configuration: .release))
         target.swiftSettings = (target.swiftSettings ?? []) + [setting]
     }
 }
 
-// HUDDLE_STRICT=1 turns warnings into errors.
-if Context.environment["HUDDLE_STRICT"] != nil { add(.treatAllWarnings(as: .error)) }
+if Context.environment["HUDDLE_CHECKED"] == "1" {
+    // Every module keeps its assertions and exclusivity checks. Optimizing takes two thirds of a
+    // module's build time, so it is limited to those in which simulations spend their time.
+    let optimized: Set<String> = [
+        "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
+        "MeshSession", "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MeshNet",
+        "MessageCoding", "MeshTimeline", "MeshMessaging", "MeshContent", "PlaybackHarness",
+    ]
+    addReleaseFlags(["-assert-config", "Debug"]) { optimized.contains($0.name) }
+    addReleaseFlags(["-Onone"]) { !optimized.contains($0.name) }
+} else {
+    // Run-time exclusivity checks would cost a sixth of a round trip.
+    addReleaseFlags(["-enforce-exclusivity=unchecked"]) { $0.path?.hasPrefix("Sources/") == true }
+
+    // The packet path is many small functions in several modules. These flags let LLVM inline across
+    // the files of a module, and keep the compiler from copying each large struct that an inlined
+    // initializer makes. Together they save a tenth of a round trip's instructions.
+    let packetPath: Set<String> = [
+        "MeshWire", "MeshCrypto", "MeshTransport", "MeshMessaging", "MeshEngine", "MeshNet",
+        "Huddle",
+    ]
+    let inlining: [String] = [
+        "-Xfrontend", "-enable-single-module-llvm-emission", "-Xllvm", "-inline-threshold=1200",
+        "-Xfrontend", "-disable-aggressive-reg2mem",
+    ]
+    addReleaseFlags(inlining) { packetPath.contains($0.name) }
+}
 
 // HUDDLE_SYMBOL_GRAPHS=FOLDER emits DocC's input. With internal symbols, all comments' links are checked.
 if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
@@ -405,73 +428,10 @@ if let folder = Context.environment["HUDDLE_SYMBOL_GRAPHS"] {
         "-emit-symbol-graph", "-emit-symbol-graph-dir", folder,
         "-symbol-graph-minimum-access-level", "internal", "-symbol-graph-skip-synthesized-members",
     ]
-    add(.unsafeFlags(flags)) {
+    addReleaseFlags(flags) {
         guard let path = $0.path else { return false }
         return path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Examples/")
     }
-}
-
-// Optimizing takes two thirds of a module's build time. These parts of the command neither
-// handle packets nor contain a benchmark or its baseline, so release builds leave them unoptimized.
-var unoptimized: Set<String> = [
-    "HuddleCommand", "HuddleConsole", "HuddleControl", "HuddleDesktop", "HuddleLab", "HuddleWeb",
-    "MeshScenarios",
-]
-
-// HUDDLE_OPTIMIZE=command shortens the build of the executable, as the scripts in Tools make it.
-if Context.environment["HUDDLE_OPTIMIZE"] == "command" {
-    // The command hardly uses the first two libraries, and the third only waits for mpv.
-    unoptimized.formUnion(["Combine", "CoreTransferable", "HuddleMedia"])
-    // SwiftPM starts ready modules in reverse alphabetical order, so the longest chain would start
-    // last and end on one core. The modules of each list wait for each other, and so take one core.
-    let sequences: [[String]] = [
-        [
-            "MeshTransport", "MeshPlayback", "MeshContent", "MeshFaults", "MeshStore", "MeshNet",
-            "MessageCoding", "CoreTransferable", "Combine",
-        ],
-        ["HuddleLab", "HuddleWeb", "HuddleDesktop", "MeshScenarios"],
-    ]
-    for (first, second) in sequences.flatMap({ zip($0, $0.dropFirst()) }) {
-        package.targets.first { $0.name == second }?.dependencies.append(.byName(name: first))
-    }
-    add(.unsafeFlags(["-Osize"], .when(configuration: .release))) { $0.name == "MeshSimulator" }
-}
-add(.unsafeFlags(["-Onone"], .when(configuration: .release))) { unoptimized.contains($0.name) }
-
-// HUDDLE_OPTIMIZE=core shortens a release build for testing by optimizing only the modules where
-// tests and simulations spend their time. The messaging and consensus invariants stay asserted.
-if Context.environment["HUDDLE_OPTIMIZE"] == "core" {
-    let optimized: Set<String> = [
-        "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
-        "MeshSession", "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MeshNet",
-        "MessageCoding", "MeshTimeline", "MeshMessaging", "MeshContent", "PlaybackHarness",
-    ]
-    add(.unsafeFlags(["-Onone"])) { !optimized.contains($0.name) }
-    add(.unsafeFlags(["-assert-config", "Debug"])) {
-        ["MeshMessaging", "MeshConsensus"].contains($0.name)
-    }
-}
-
-// Run-time exclusivity checks cost a sixth of a round trip, so release builds leave them out.
-// Builds for tests and simulations keep them: HUDDLE_OPTIMIZE=core, or =checked to optimize as usual.
-if !["core", "checked"].contains(Context.environment["HUDDLE_OPTIMIZE"]) {
-    add(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))) {
-        $0.path?.hasPrefix("Sources/") == true
-    }
-}
-
-// The packet path is many small functions in several modules. These flags let LLVM inline across
-// the files of a module, and keep the compiler from copying each large struct that an inlined
-// initializer makes. Together they save a tenth of a round trip's instructions.
-let packetPath: Set<String> = [
-    "MeshWire", "MeshCrypto", "MeshTransport", "MeshMessaging", "MeshEngine", "MeshNet", "Huddle",
-]
-let inlining: [String] = [
-    "-Xfrontend", "-enable-single-module-llvm-emission", "-Xllvm", "-inline-threshold=1200",
-    "-Xfrontend", "-disable-aggressive-reg2mem",
-]
-if Context.environment["HUDDLE_OPTIMIZE"] != "core" {
-    add(.unsafeFlags(inlining, .when(configuration: .release))) { packetPath.contains($0.name) }
 }
 
 // SwiftPM links all tests into one executable, so `swift test --filter` builds the whole package.

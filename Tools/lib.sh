@@ -12,7 +12,7 @@ test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh
 
 # The latest release, whose public API must keep working, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.
-release=4a100d7 lint_baseline=48e4a48
+release=f1129909 lint_baseline=48e4a48
 
 say() { printf '%s\n' "$*" >&2; }
 
@@ -141,7 +141,7 @@ prepare() {
 # What some tests use beside that. Without it they are skipped and say so.
 prepare_tests() {
     prepare
-    require tini procps
+    require tini procps shfmt
     local missing
     mapfile -t missing < <(missing_of "${test_packages[@]}")
     if [ ${#missing[@]} -gt 0 ]; then
@@ -169,18 +169,27 @@ prepare_python() {
     export HUDDLE_PYTHON=$own/bin/python3
 }
 
-# Flags of the optimized build that tests and checks use.
-test_flags=(-c release -debug-info-format none -Xswiftc -enable-testing)
+# The quick build: an ordinary debug build. Line tables are enough for backtraces and profiles, and take
+# less time than full debug information.
+line_tables=(-debug-info-format none -Xswiftc -gline-tables-only)
+quick_build=(swift build "${line_tables[@]}")
 
-# That build with warnings as errors and symbol graphs for DocC.
-# `HUDDLE_STRICT=1 Tools/test` shares it, so that CI compiles once.
-strict_path=.build-strict
-graphs=$root/$strict_path/documentation/graphs
-strict_build() {
+# The checked build, for tests and sweeps: see Package.swift.
+checked_flags=(-c release -debug-info-format none -Xswiftc -enable-testing)
+checked_path=$root/.build/checked
+checked_build=(env HUDDLE_CHECKED=1 swift build "${checked_flags[@]}")
+
+# With HUDDLE_STRICT=1 its warnings are errors, and it emits symbol graphs for Tools/docs. It then has a folder
+# of its own, so that switching does not rebuild it.
+if [ -n "${HUDDLE_STRICT:-}" ]; then
+    checked_path=$root/.build/checked-strict
+    graphs=$checked_path/documentation/graphs
+    checked_build=(env "HUDDLE_SYMBOL_GRAPHS=$graphs" "${checked_build[@]}" -Xswiftc -warnings-as-errors)
     mkdir -p "$graphs"
-    HUDDLE_STRICT=1 HUDDLE_SYMBOL_GRAPHS=$graphs HUDDLE_OPTIMIZE=core \
-        swift build --build-tests --scratch-path $strict_path "${test_flags[@]}"
-}
+fi
+
+# Brings the checked build of the whole package up to date.
+build_checked() { "${checked_build[@]}" --scratch-path "$checked_path" --build-tests; }
 
 # module_map_flags PACKAGE BUILD: prints the compiler flags that find a built package's C modules, one per line.
 module_map_flags() {
@@ -190,28 +199,22 @@ module_map_flags() {
     done
 }
 
-# Builds the program, or takes the one that a tool lends, and sets `huddle` to its path.
+# Sets `huddle` to HUDDLE_PROGRAM, or else makes the shipped build and sets it to that.
 build_huddle() {
     huddle=${HUDDLE_PROGRAM:-$root/.build/release/huddle}
-    [ -n "${HUDDLE_PROGRAM:-}" ] || build_product huddle
+    [ -n "${HUDDLE_PROGRAM:-}" ] || build_shipped huddle
 }
 
-build_product() {
+# build_shipped PRODUCT: makes the shipped build, in .build/release.
+build_shipped() {
     # The Swift runtime is linked statically, so the executable also runs on machines without Swift.
-    local flags=(--static-swift-stdlib) library
+    local flags=(--static-swift-stdlib "${line_tables[@]}") library
     for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
         flags+=(-Xlinker "-l$library")
     done
-    # Line tables are enough for backtraces and profiles, and take less time than full debug information.
-    flags+=(-debug-info-format none -Xswiftc -gline-tables-only)
-    # The builds for tests verify the compiler's intermediate code; this one need not repeat that.
-    flags+=(-Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
-    [ -x ".build/release/$1" ] || say "huddle: the first build takes five to ten minutes on two cores"
-    # The compiler allocates many small objects; huge pages and larger free lists make that cheaper.
-    local malloc=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096:glibc.malloc.top_pad=67108864
-    GLIBC_TUNABLES=${GLIBC_TUNABLES:-$malloc} \
-        HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
-        HUDDLE_OPTIMIZE=command swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
+    [ -x .build/release/huddle ] || say "huddle: the first optimized build takes about ten minutes on two cores"
+    HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
+        env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
 }
 
 # On a terminal, shows the latest line of a phase's output beside its name.
@@ -248,6 +251,35 @@ phase() {
     phases_failed+=("$name")
     return $code
 }
+
+# in_background FUNCTION: starts a function that runs phases; `finish_background FUNCTION` waits for it.
+declare -A background=()
+in_background() {
+    mkdir -p "$logs"
+    # Job control gives it a process group of its own, which ends with this script.
+    set -m
+    (
+        phases_failed=()
+        "$1"
+        for name in "${phases_failed[@]}"; do echo "$name"; done >"$logs/$1-failures.txt"
+    ) >"$logs/$1.txt" 2>&1 </dev/null &
+    background[$1]=$!
+    set +m
+    trap 'kill -- "${background[@]/#/-}" 2>/dev/null' EXIT
+}
+
+# Prints the results of a function in the background, and fails if one of its phases did.
+finish_background() {
+    local failures=("$1")
+    if wait "${background[$1]}"; then mapfile -t failures <"$logs/$1-failures.txt"; fi
+    unset "background[$1]"
+    cat "$logs/$1.txt"
+    phases_failed+=("${failures[@]}")
+    [ ${#failures[@]} -eq 0 ]
+}
+
+# Limits the calling background function to the processor time that other phases leave unused.
+use_idle_time() { chrt --idle --pid 0 $BASHPID 2>/dev/null || renice 19 $BASHPID >/dev/null; }
 
 # The lines of a log that say why: errors with their places, failed claims with their comments; the
 # end of the log where there are none.
