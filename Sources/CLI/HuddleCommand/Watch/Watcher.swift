@@ -138,7 +138,7 @@ final class Watcher {
         host.link.connect(to: session, isJoined: true) { [host] in host.current.standing }
         if !plan.waits.isEmpty { host.link.tell { [plan] in $0.wait(for: plan.waits) } }
         let input = WatchInput(isJSON: plan.wantsJSON)
-        let tasks = [
+        let tasks: [Task<Void, Never>] = [
             Task { await followViews() }, Task { await followPlayer() },
             Task { await followPeople() }, Task { await followRoom() },
             Task { await followDesktop() },

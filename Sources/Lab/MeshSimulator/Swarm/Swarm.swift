@@ -259,10 +259,11 @@ package struct Swarm: Sendable {
         let partition = swarm.partition(&draw)
         let period = draw.duration(in: .milliseconds(20)...(.milliseconds(800)))
         let begin = swarm.safety.lowerBound + draw.duration(in: .zero...(.seconds(5)))
-        return (0..<10).flatMap { round in
-            [
-                PlannedFault(time: begin + period * (2 * round), action: .partition(partition)),
-                PlannedFault(time: begin + period * (2 * round + 1), action: .heal),
+        return (0..<10).flatMap { (round: Int) -> [PlannedFault] in
+            let offset: Duration = period * (2 * round)
+            return [
+                PlannedFault(time: begin + offset, action: .partition(partition)),
+                PlannedFault(time: begin + offset + period, action: .heal),
             ]
         }
     }
