@@ -228,7 +228,11 @@ class Player:
         return self.reply(*command).get("data")
 
     def shows(self, number):
-        until(lambda: os.path.exists(self.path) and self.frame() == number, f"frame {number} in mpv")
+        until(lambda: self.is_listening() and self.frame() == number, f"frame {number} in mpv")
+
+    def is_listening(self):
+        with socket.socket(socket.AF_UNIX) as connection:
+            return connection.connect_ex(self.path) == 0
 
     def frame(self):
         picture = self.path + ".png"
