@@ -122,7 +122,6 @@ struct DriftTests {
     @Test("the target falls with the window, and is a quarter for what yields to all")
     func target() {
         var script = Script.cruising(rtt: 0.02, rate: 4e6)
-        script.drift.jitter = 0
         script.drift.size = Double(16 * Script.packet)
         let small = script.drift.target - 1200 / 4e6
         script.drift.size = Double(4096 * Script.packet)
@@ -131,7 +130,6 @@ struct DriftTests {
         #expect(abs(large - 0.3 / 8 * 0.02) < 1e-9)
         var background = Script(share: 0.25)
         background.round(rtt: 0.02, rate: 4e6)
-        background.drift.jitter = 0
         background.drift.size = Double(16 * Script.packet)
         #expect(abs(background.drift.target - (small + 1200 / 4e6) / 4) < 1e-9)
     }

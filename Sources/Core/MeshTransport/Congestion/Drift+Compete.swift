@@ -72,9 +72,9 @@ extension Drift {
     }
 
     /// Counts rounds in which the queue is long, or stays although the window shrank to a quarter.
-    mutating func lookForRival() {
+    mutating func lookForRival(roundDelay: Double?) {
         // What a round saw itself counts too: behind a cut the delay of before lasts longer than rounds of a few packets.
-        let delay = min(queueDelay, round.least - baseTime)
+        let delay = min(queueDelay, roundDelay ?? .infinity)
         let limit = max(1.5 * target(ofPackets: max(packets, 16)), baseTime / 4 + 4 * packetTime)
         if delay < target, drain == nil { rival.yielded -= (rival.yielded - size) / 4 }
         rival.yielded = max(rival.yielded, size)

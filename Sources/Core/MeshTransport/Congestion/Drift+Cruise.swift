@@ -41,7 +41,7 @@ extension Drift {
         size = min(size, limit)
     }
 
-    mutating func endCruiseRound(_ sample: AckSample) {
+    mutating func endCruiseRound(_ sample: AckSample, delay roundDelay: Double?) {
         let (target, delay) = (target, queueDelay)
         if delay > target / 2 {
             speed = 1
@@ -55,7 +55,7 @@ extension Drift {
         // Soon for the first time: who began beside others took their queue for a part of the way.
         let pause = (5 + 20 * baseTime) * (hasDrained || share < 1 ? 1 : 0.2)
         if drain == nil, now.seconds(since: drained) >= pause, round.isFull { beginDrain() }
-        lookForRival()
+        lookForRival(roundDelay: roundDelay)
     }
 
     // MARK: Drain

@@ -56,14 +56,7 @@ struct Drift: Sendable {
     var tag: UInt32 = 0
 
     // The path.
-    var base = HalvedExtreme.least(from: .zero)
-    /// The base before the acknowledgments of this instant.
-    var settled = (base: Double.infinity, noted: Instant.zero)
-    /// A round trip far below it that none of another instant confirmed yet.
-    var doubtful: (time: Double, noted: Instant)?
-    var recent = HalvedExtreme.least(from: .zero)
-    var smoothed = 0.1
-    var jitter = 0.0
+    private(set) var delays: DelayEstimator
     var bandwidth = RecentMaximum()
     var longBandwidth = HalvedExtreme.greatest(from: .zero)
     var burst = RecentMaximum()
@@ -99,7 +92,6 @@ struct Drift: Sendable {
     /// Whether the queue was emptied once, so that the base is known.
     var hasDrained = false
     var sinceDrain = 0
-    var lastBase = Double.infinity
 
     // A slower link.
     var slice = Slice()
@@ -116,8 +108,7 @@ struct Drift: Sendable {
         packet = Double(packetBytes)
         self.share = share
         size = Double(Self.initialPackets * packetBytes)
-        base = .least(from: now)
-        recent = .least(from: now)
+        delays = DelayEstimator(now: now)
         longBandwidth = .greatest(from: now)
         drained = now
         lastFull = now
@@ -141,11 +132,14 @@ struct Drift: Sendable {
 
     /// The least round-trip time of half a minute.
     @inline(__always)
-    var baseTime: Double { base.value.isFinite ? base.value : smoothed }
+    var baseTime: Double { delays.base }
+
+    @inline(__always)
+    var smoothed: Double { delays.smoothed }
 
     /// How long packets wait in the queue, as the least of the last round trip shows it.
     @inline(__always)
-    var queueDelay: Double { recent.value.isFinite ? max(recent.value - baseTime, 0) : 0 }
+    var queueDelay: Double { delays.queueDelay }
 
     /// The queueing delay that is aimed at (§5.2).
     ///
@@ -157,7 +151,7 @@ struct Drift: Sendable {
     @inline(__always)
     func target(ofPackets packets: Double) -> Double {
         let root = packets.squareRoot().squareRoot()
-        return (0.3 / root * max(baseTime, 0.005) + 0.8 * jitter + packetTime) * share
+        return (0.3 / root * max(baseTime, 0.005) + 0.8 * delays.jitter + packetTime) * share
     }
 
     /// How long the link took for a packet at best in the last ten seconds.
@@ -174,7 +168,7 @@ struct Drift: Sendable {
         case .start: return 2 * Double(window) / seconds
         case .cruise, .compete:
             if regrowth > size { return 2 * Double(window) / seconds }
-            let expected = baseTime + queueDelay + jitter + target
+            let expected = baseTime + queueDelay + delays.jitter + target
             return 1.4 * Double(window) / max(min(seconds, expected), 1e-6)
         }
     }
@@ -230,7 +224,7 @@ struct Drift: Sendable {
 
     /// A pause of either process inflates the smoothed round trip for long, but not the recent minimum.
     @inline(__always)
-    var isIdle: Bool { now.seconds(since: lastBusy) > max(1, 4 * min(smoothed, recent.value)) }
+    var isIdle: Bool { now.seconds(since: lastBusy) > max(1, 4 * delays.current) }
 
     /// Forgets the path after an idle period, in which it may have changed (RFC 5681 §4.1).
     private mutating func restart(now: Instant) {
@@ -258,38 +252,10 @@ struct Drift: Sendable {
     }
 
     private mutating func note(roundTrip: Double) {
-        smoothed += (roundTrip - smoothed) / (lastBase.isFinite ? 8 : 1)
-        noteBase(roundTrip)
-        recent.note(roundTrip, window: smoothed, now: now)
-        round.least = min(round.least, roundTrip)
-        round.total += roundTrip
-        round.count += 1
-        let base = baseTime
-        // Somebody else drains: join in, so that all see the empty queue together.
-        if lastBase.isFinite, base < lastBase - (lastBase / 64 + 50e-6), mode == .cruise,
-            now.seconds(since: drained) >= 1
-        {
-            beginDrain()
-        }
-        lastBase = base
-    }
-
-    /// Lets the base fall far only to what acknowledgments of two instants show.
-    ///
-    /// A process that was held up between its clock and a batch of them sees round trips shorter than any; the queue
-    /// that it would believe in for half a minute costs half of the rate.
-    private mutating func noteBase(_ roundTrip: Double) {
-        if settled.noted != now { settled = (base.value, now) }
-        var least = roundTrip
-        if settled.base.isFinite, roundTrip < settled.base - target {
-            guard let first = doubtful, first.noted != now, now.seconds(since: first.noted) < 1
-            else {
-                doubtful = (roundTrip, now)
-                return
-            }
-            least = max(roundTrip, first.time)
-        }
-        base.note(least, window: mode == .compete ? 60 : 30, now: now)
+        let memory: Double = mode == .compete ? 60 : 30
+        let baseFell: Bool = delays.record(roundTrip, tolerance: target, memory: memory, now: now)
+        // Another flow is draining the queue; joining in lets all of them see it empty.
+        if baseFell, mode == .cruise, now.seconds(since: drained) >= 1 { beginDrain() }
     }
 
     private mutating func noteRate(_ sample: AckSample) {
@@ -306,18 +272,14 @@ struct Drift: Sendable {
     // MARK: Rounds
 
     private mutating func endRound(_ sample: AckSample) {
-        let mean = round.count > 0 ? round.total / Double(round.count) : 0
-        if round.count > 1 {
-            let spread = min(mean - round.least, max(0.15 * baseTime, 0.002))
-            jitter += (spread - jitter) / 16
-        }
-        let delay = round.least.isFinite ? round.least - baseTime : 0
+        let roundDelay: Double? = delays.endRound()
+        let delay: Double = roundDelay ?? 0
         let isQuiet = delay < baseTime / 8
         if isQuiet { quietTally.add(round.tally) }
         fullRounds = round.isFull ? fullRounds + 1 : 0
         switch mode {
         case .start: endStartRound(delay, sample)
-        case .cruise: endCruiseRound(sample)
+        case .cruise: endCruiseRound(sample, delay: roundDelay)
         case .compete: endCompeteRound(sample)
         }
         if !round.isFull, now.seconds(since: lastFull) >= 10 {
@@ -356,9 +318,6 @@ struct Drift: Sendable {
 
     /// What is known of the round that runs.
     struct Round: Sendable {
-        var least = Double.infinity
-        var total = 0.0
-        var count = 0
         var acknowledged = 0
         var isFull = false
         var tally = LossTally()
