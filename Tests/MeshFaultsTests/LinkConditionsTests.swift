@@ -49,6 +49,7 @@ import Testing
             $0.outage = OutagePattern(length: .milliseconds(5), interval: .milliseconds(100))
             $0.policer = Policer(bitsPerSecond: 10_000_000, burstBytes: 60_000)
         },
+        Row("slot 1ms 4ms") { $0.slotIntervals = .milliseconds(1)...(.milliseconds(4)) },
         Row("reorder 10% by 20ms") {
             $0.reorder = 0.1
             $0.reorderBy = .milliseconds(20)
@@ -139,6 +140,7 @@ import Testing
             ("queue 25", "25pkt or 25B or 25ms"), ("mtu 1.5", "1.5kB"), ("dealy 1ms", "delay?"),
             ("loss 5% 25%", "correlation"), ("delay 9ms 1ms 25%", "correlation"),
             ("delay 9ms 1ms jitter 2ms", "twice"), ("reorder 25% gap 5", "not supported"),
+            ("slot 4ms 1ms", "shorter time first"), ("slot 1ms packets 32", "not supported"),
         ]
     )
     func refused(text: String, hint: String) {

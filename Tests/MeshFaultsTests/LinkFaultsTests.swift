@@ -120,6 +120,22 @@ import Testing
             Duration.milliseconds($0.offset) + $0.element[0].delay
         }
         #expect(arrivals == arrivals.sorted())
+        // The simulator would shuffle simultaneous arrivals.
+        #expect(Set(arrivals).count == arrivals.count)
+    }
+
+    @Test("with slot, datagrams leave in order and in batches, at intervals within the bounds")
+    func slots() throws {
+        var link = try Self.link("slot 3ms 9ms")
+        let arrivals = Self.run(&link, 3000).enumerated().map {
+            Duration.milliseconds($0.offset) + $0.element[0].delay
+        }
+        let steps = zip(arrivals.dropFirst(), arrivals).map { $0 - $1 }
+        let intervals = steps.filter { $0 > .microseconds(1) }.map(\.milliseconds)
+        #expect(steps.allSatisfy { $0 > .zero })
+        #expect(intervals.allSatisfy { (2.99...9).contains($0) })
+        #expect((470...530).contains(intervals.count))
+        #expect(intervals.contains { $0 < 3.5 } && intervals.contains { $0 > 8.5 })
     }
 
     @Test("a rate spaces datagrams and a full queue drops at the tail, counted apart")

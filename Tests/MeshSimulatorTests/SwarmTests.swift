@@ -48,13 +48,17 @@ import Testing
             .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp, .hungDisk,
             .rollback,
         ]
-        for kind in Swarm.Class.allCases where !(rare + ofHosts).contains(kind) {
+        let uneven: [Swarm.Class] = [.orderedJitter, .slots]
+        for kind in Swarm.Class.allCases where !(rare + uneven + ofHosts).contains(kind) {
             let share = swarms.count { $0.classes.contains(kind) }
             #expect((35...120).contains(share), "\(kind): \(share)")
         }
         #expect((30...70).contains(swarms.count { $0.classes.contains(.icmp) }))
         let small = (1...200).map { Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil) }
         for kind in rare { #expect((5...30).contains(small.count { $0.classes.contains(kind) })) }
+        for kind in uneven {
+            #expect((40...80).contains(small.count { $0.classes.contains(kind) }))
+        }
         let hosts = (1...200).map {
             Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil, shape: .hosts)
         }

@@ -13,7 +13,6 @@ package struct ConditionsParser {
     private static let unsupported: [String: String] = [
         "loss_corr": correlationHint,
         "gap": "not supported; use a probability, as in reorder 20%",
-        "slot": "not supported; use jitter or rate",
         "ecn": "not supported",
         "seed": "not supported; the same settings always give the same sequence of faults",
     ]
@@ -118,6 +117,7 @@ package struct ConditionsParser {
             conditions.corruptedBits = try Int(FaultUnits.count(value(of: key), key, in: 1...64))
         case "reorder": conditions.reorder = try probability(of: key)
         case "by": conditions.reorderBy = try FaultUnits.time(value(of: key), key)
+        case "slot": try readSlot()
         case "delay":
             conditions.delay = try FaultUnits.time(value(of: key), key)
             if hasNumber { try read("jitter") }
@@ -187,6 +187,22 @@ package struct ConditionsParser {
         }
         let mean: Double = try probability(of: "loss")
         conditions.loss = mean == 0 ? .none : .independent(mean)
+    }
+
+    private mutating func readSlot() throws(FaultSyntaxError) {
+        let shortest: Duration = try FaultUnits.time(value(of: "slot"), "slot")
+        let longest: Duration =
+            try hasNumber ? FaultUnits.time(value(of: "slot"), "slot") : shortest
+        guard shortest <= longest else {
+            throw FaultSyntaxError(
+                key: "slot",
+                reason: "needs the shorter time first, as in slot 1ms 4ms"
+            )
+        }
+        if let word = words.first?.lowercased(), word == "packets" || word == "bytes" {
+            throw FaultSyntaxError(key: "slot \(word)", reason: "not supported; use rate")
+        }
+        conditions.slotIntervals = longest > .zero ? shortest...longest : nil
     }
 
     private mutating func applyBurst() throws(FaultSyntaxError) {

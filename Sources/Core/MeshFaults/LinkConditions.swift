@@ -28,6 +28,8 @@ public struct LinkConditions: Hashable, Sendable {
     package var trace: LinkTrace?
     /// How much may wait for the capacity; key `queue`.
     public var queue = QueueLimit.automatic
+    /// The shortest and longest time between the slots in which datagrams leave together; key `slot`.
+    package var slotIntervals: ClosedRange<Duration>?
     /// The added one-way time; key `delay`.
     public var delay = Duration.zero
     /// How far the one-way time strays from ``delay``; key `jitter`.

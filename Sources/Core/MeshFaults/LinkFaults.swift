@@ -53,7 +53,7 @@ package struct LinkCounters: Hashable, Sendable {
 /// The faults of one directed link: a datagram and `now` go in, timed deliveries come out.
 ///
 /// The stages stand in a fixed order: cut or outage, loss, duplicate, corrupt, policer, rate and
-/// queue, delay and jitter, reorder. The verdicts are a pure function of the seed, the link's
+/// queue, slots, delay and jitter, reorder. The verdicts are a pure function of the seed, the link's
 /// name, the time, the datagrams so far and the conditions in force; no other link can change them.
 package struct LinkFaults: Sendable {
     /// What the link does; may change at any time.
@@ -76,6 +76,7 @@ package struct LinkFaults: Sendable {
     private var bucket: PolicerBucket = PolicerBucket()
     private var queue = RateQueue()
     private var traceQueue: TraceQueue = TraceQueue()
+    private var slots: SlotGate = SlotGate()
     private var lastDeparture = Instant(nanoseconds: .min)
 
     /// The link from `from` to `to`; `incarnation` counts the restarts of the receiver.
@@ -166,13 +167,17 @@ package struct LinkFaults: Sendable {
         }
         let conforms: Bool =
             conditions.policer.map { bucket.admits(byteCount, under: $0, now: now) } ?? true
-        guard conforms, let sent = leaveBottleneck(byteCount, now: now) else {
+        guard conforms, var sent = leaveBottleneck(byteCount, now: now) else {
             counters.overflowed &+= 1
             lastDrop = .overflowed
             return nil
         }
+        if let intervals = conditions.slotIntervals {
+            sent = slots.release(at: sent, intervals: intervals, stream: streams.slot)
+        }
         var departure = sent + conditions.oneWayDelay(streams.jitter, ordinal)
-        if conditions.keepsOrder { departure = max(departure, lastDeparture) }
+        // The simulator shuffles simultaneous events, so ordered datagrams must not tie.
+        if conditions.keepsOrder { departure = max(departure, lastDeparture + .nanoseconds(1)) }
         lastDeparture = max(lastDeparture, departure)
         if streams.reorder.happens(conditions.reorder, ordinal) {
             departure += min(conditions.reorderBy, .seconds(1))
@@ -205,7 +210,7 @@ package struct LinkFaults: Sendable {
     /// The draw streams of one link, one a stage.
     private struct Streams: Sendable {
         var loss, lossStart, lossInState, duplicate, corrupt, corruptWhere, jitter,
-            reorder, outage: DrawStream
+            reorder, outage, slot: DrawStream
 
         init(seed: UInt64, from: String, to: String, incarnation: UInt32) {
             func stream(_ name: String) -> DrawStream {
@@ -220,6 +225,7 @@ package struct LinkFaults: Sendable {
             jitter = stream("jitter")
             reorder = stream("reorder")
             outage = stream("outage")
+            slot = stream("slot")
         }
 
         func copy(_ number: UInt64) -> Streams {

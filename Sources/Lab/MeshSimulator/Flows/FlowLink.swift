@@ -10,11 +10,21 @@ package struct FlowLink: Sendable {
     package var buffer: Double
     /// The share of packets that is lost at random, each way.
     package var loss: Double
+    /// How many seconds the delay of each direction varies either way, without reordering.
+    package var jitter: Double
+    /// The longest time between a radio's transmit slots in each direction, in seconds; zero for a wire.
+    package var slot: Double
 
-    package init(megabits: Double, roundTrip: Double, buffer: Double, loss: Double = 0) {
-        (self.megabits, self.roundTrip, self.buffer, self.loss) = (
-            megabits, roundTrip, buffer, loss
-        )
+    package init(
+        megabits: Double,
+        roundTrip: Double,
+        buffer: Double,
+        loss: Double = 0,
+        jitter: Double = 0,
+        slot: Double = 0
+    ) {
+        (self.megabits, self.roundTrip, self.buffer) = (megabits, roundTrip, buffer)
+        (self.loss, self.jitter, self.slot) = (loss, jitter, slot)
     }
 
     /// What happens to a packet behind the bottleneck.
@@ -23,6 +33,8 @@ package struct FlowLink: Sendable {
         path.delay = .nanoseconds(Int64(roundTrip * 5e8))
         path.mtuBytes = 1472
         if loss > 0 { path.loss = .independent(loss) }
+        (path.jitter, path.keepsOrder) = (.nanoseconds(Int64(jitter * 1e9)), jitter > 0)
+        if slot > 0 { path.slotIntervals = .zero...(.nanoseconds(Int64(slot * 1e9))) }
         return path
     }
 
@@ -63,6 +75,8 @@ package struct FlowLink: Sendable {
 extension FlowLink: CustomStringConvertible {
     package var description: String {
         "\(Int(megabits)) Mbit/s, \(roundTrip * 1000) ms, \(buffer) BDP, \(Int(loss * 100)) %"
+            + (jitter > 0 ? ", jitter \(jitter * 1000) ms" : "")
+            + (slot > 0 ? ", slots \(slot * 1000) ms" : "")
     }
 }
 

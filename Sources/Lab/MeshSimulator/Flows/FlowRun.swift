@@ -66,6 +66,7 @@ package struct FlowRun {
         case packet(flow: Int, to: End, number: UInt64, bytes: [UInt8])
         case timer(flow: Int, of: End)
         case message(flow: Int)
+        case segment(flow: Int, number: UInt64)
         case answer(flow: Int, first: UInt64, second: UInt64)
     }
 
@@ -188,6 +189,7 @@ package struct FlowRun {
                 }
                 offer(flow)
                 settle(flow, .sender)
+            case .segment(let flow, let number): acknowledge(number, of: flow)
             case .answer(let flow, let first, let second):
                 flows[flow].figures.deliveredBytes += 2 * UInt64(RivalSender.segmentBytes.data)
                 flows[flow].rival.answered(first, now: now)
@@ -286,22 +288,23 @@ package struct FlowRun {
                 continue
             }
             note(wait)
-            guard let there = forward.submit(byteCount: size, now: now + wait).first?.delay,
-                let back = backward.submit(byteCount: 24, now: now + wait + there).first?.delay
-            else { continue }
-            guard let first = flows[flow].unanswered else {
-                flows[flow].unanswered = number
+            guard let there = forward.submit(byteCount: size, now: now + wait).first else {
                 continue
             }
-            flows[flow].unanswered = nil
-            schedule.plan(
-                .answer(flow: flow, first: first, second: number),
-                at: now + wait + there + back
-            )
+            schedule.plan(.segment(flow: flow, number: number), at: now + wait + there.delay)
         }
         guard let due = flows[flow].rival.deadline, due != flows[flow].armed[0] else { return }
         flows[flow].armed[0] = due
         schedule.plan(.timer(flow: flow, of: .sender), at: due)
+    }
+
+    /// Acknowledges every second segment of a TCP connection.
+    private mutating func acknowledge(_ number: UInt64, of flow: Int) {
+        guard let back = backward.submit(byteCount: 24, now: now).first?.delay else { return }
+        guard let first = flows[flow].unanswered.take() else {
+            return flows[flow].unanswered = number
+        }
+        schedule.plan(.answer(flow: flow, first: first, second: number), at: now + back)
     }
 
     private mutating func note(_ wait: Duration) {

@@ -46,6 +46,8 @@ package final class EndpointProcess: MeshProcess {
     private var connected: [NodeID: PeerConnection] = [:]
     private var isClosed = false
 
+    /// The name of the channel that has the background class, as files do.
+    static let backgroundChannel: String = "files"
     private static let dialPeriod = Duration.seconds(1)
 
     /// The endpoint of `life` in the room that all nodes of the seed share.
@@ -134,7 +136,7 @@ package final class EndpointProcess: MeshProcess {
         let number = try endpoint.openChannel(
             to: peer,
             name: Array(name.utf8),
-            class: lane == .fast ? .fast : .normal
+            class: lane == .fast ? .fast : name == Self.backgroundChannel ? .background : .normal
         )
         if !name.isEmpty { channels[key] = number }
         return number

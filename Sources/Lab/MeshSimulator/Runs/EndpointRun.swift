@@ -15,7 +15,7 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
     private var fast = FastFreshness()
     private var leavers: Set<Int> = []
 
-    private static let channels = ["chat", "moves", ""]
+    private static let channels = ["chat", "moves", "", EndpointProcess.backgroundChannel]
 
     /// Returns the channel within which a message keeps its order; one without a name is its own.
     private static func channel(of message: ProbeMessage) -> Int {
@@ -150,7 +150,7 @@ package final class EndpointRun: SimulationRun<EndpointProcess> {
             nextNumber += 1
             let number = nextNumber
             let isFast = draw.happens(0.4)
-            let stream = isFast ? 1 + Int(draw.next() % 3) : Int(draw.next() % 3)
+            let stream = isFast ? 1 + Int(draw.next() % 3) : Int(draw.next() % 4)
             let padding =
                 draw.happens(isFast ? 0.1 : 0.05)
                 ? Int(draw.next() % (isFast ? 6000 : 120_000)) : Int(draw.next() % 300)

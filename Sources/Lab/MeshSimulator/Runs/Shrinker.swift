@@ -130,6 +130,7 @@ package struct Shrinker {
             { $0.loss = perfect.loss },
             { $0.outage = perfect.outage },
             { $0.policer = perfect.policer },
+            { $0.slotIntervals = perfect.slotIntervals },
             { $0.duplicate = perfect.duplicate },
             { $0.corrupt = perfect.corrupt },
             { $0.rateBitsPerSecond = perfect.rateBitsPerSecond },

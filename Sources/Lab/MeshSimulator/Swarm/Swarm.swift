@@ -16,6 +16,8 @@ package struct Swarm: Sendable {
         case crashBeforeSend, longPause, capacity, largeLoss, islands
         // These two are drawn for a small run alone, and rarely.
         case longLinks, slowLinks
+        // These two are drawn for a ``Shape/small`` run alone.
+        case orderedJitter, slots
         // These and `move` are drawn for a ``Shape/hosts`` run.
         case multihoming, firewall
         // So are these; those after `disks` need it.
@@ -93,14 +95,15 @@ package struct Swarm: Sendable {
         self.nodes = count
         anchor = Int(shape.next() % UInt64(count))
         let rare: [Class] = [.longLinks, .slowLinks]
+        let uneven: [Class] = [.orderedJitter, .slots]
         let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal, .icmp] : []
         let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + ofDisks + [.multihoming, .firewall, .removal, .icmp])
-                .contains($0)
-                && shape.happens(0.4)
+            !(Self.wideClasses + rare + uneven + ofDisks).contains($0)
+                && ![.multihoming, .firewall, .removal, .icmp].contains($0) && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
+        if !isWide, !hasHosts { classes += uneven.filter { generator.mixed("swarm.\($0)") < 30 } }
         classes += ofHosts.filter { generator.mixed("swarm.\($0)") < 25 }
         if hasHosts, generator.mixed("swarm.disks") < 50 {
             classes += ofDisks.filter { $0 == .disks || generator.mixed("swarm.\($0)") < 60 }
@@ -168,6 +171,13 @@ package struct Swarm: Sendable {
             case .longLinks:
                 conditions.delay = draw.duration(in: .milliseconds(100)...(.seconds(1)))
             case .slowLinks: conditions.rateBitsPerSecond = 256_000 + Int64(draw.next() % 1_744_000)
+            case .orderedJitter:
+                conditions.jitter = draw.duration(in: .microseconds(100)...(.milliseconds(5)))
+                conditions.delay = max(conditions.delay, conditions.jitter)
+                conditions.keepsOrder = true
+            case .slots:
+                let longest: Duration = draw.duration(in: .microseconds(500)...(.milliseconds(10)))
+                conditions.slotIntervals = draw.duration(in: .zero...longest)...longest
             case .largeLoss: conditions.mtuBytes = 250 + Int(draw.next() % 600)
             case .partition, .oneWay, .flapping, .crash, .pause, .clock, .asymmetry: break
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
