@@ -1,5 +1,6 @@
 import HuddleConsole
 import MeshSimulator
+import MeshWire
 
 /// `huddle bench grid`: the controller over the links of `20-transport.md` §5.6, in virtual time.
 ///
@@ -15,6 +16,7 @@ struct GridBench {
         amongOurs()
         besideCubic()
         behindPolicer()
+        onUnevenLinks()
         return ExitCode.success
     }
 
@@ -83,6 +85,45 @@ struct GridBench {
         }
         show("one flow uses 0.8 of a policer's rate", shares, within: 0.8...)
         show("the policer drops under 0.1 of its packets", drops, within: ..<0.1)
+    }
+
+    private func onUnevenLinks() {
+        var (messages, files, queues): ([Cell], [Cell], [Cell]) = ([], [], [])
+        var (besideBulk, besideCubic): ([Cell], [Cell]) = ([], [])
+        let variations: [(jitter: Double, slot: Double)] = [
+            (0.0005, 0), (0.001, 0), (0.002, 0), (0, 0.002), (0, 0.004), (0, 0.008), (0.002, 0.004),
+        ]
+        for var link in links(roundTrips: [0.006], buffers: [8]) {
+            for variation in variations {
+                (link.jitter, link.slot) = variation
+                /// Returns the share of the link that the first flow gets, and the queue.
+                func measure(_ flows: FlowRun.Plan...) -> (share: Double, queue: Double) {
+                    var run: FlowRun = link.run(flows)
+                    let (rates, queue) = run.measure(from: 4, to: 12)
+                    return (rates[0] / link.capacity, queue)
+                }
+                let file: FlowRun.Plan = FlowRun.Plan(
+                    Self.bulk,
+                    start: .seconds(1),
+                    class: .background
+                )
+                let alone: (share: Double, queue: Double) = measure(file)
+                files.append(("\(link)", alone.share))
+                queues.append(("\(link)", alone.queue * 1000))
+                messages.append(("\(link)", measure(FlowRun.Plan(Self.bulk)).share))
+                besideCubic.append(("\(link)", measure(file, FlowRun.Plan(.rival)).share))
+                for start in [0, 2] {
+                    let bulk: FlowRun.Plan = FlowRun.Plan(Self.bulk, start: .seconds(start))
+                    let order: String = start == 0 ? "after" : "before"
+                    besideBulk.append(("\(link), \(order) them", measure(file, bulk).share))
+                }
+            }
+        }
+        show("messages use 0.9 of an uneven link", messages, within: 0.9...)
+        show("a file uses 0.9 of an uneven link", files, within: 0.9...)
+        show("its queue is within 10 ms", queues, within: ...10)
+        show("a file takes at most 0.25 beside CUBIC", besideCubic, within: ...0.25)
+        show("a file takes at most 0.25 beside messages", besideBulk, within: ...0.25)
     }
 
     private func links(roundTrips: [Double], buffers: [Double]) -> [FlowLink] {

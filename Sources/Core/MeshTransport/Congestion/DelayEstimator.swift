@@ -1,6 +1,10 @@
 import MeshWire
 
-/// Separates round-trip times into the path's base delay, queueing delay and noise. Times are in seconds.
+/// Separates round-trip times into the path's base delay, queueing delay and noise, all in seconds.
+///
+/// On an even path, the base is the lowest sample. On a noisy one, that sample was a lucky one, which
+/// packets that keep their order never match once they follow each other closely. There the base is the
+/// usual minimum of a round at the best of times.
 struct DelayEstimator: Sendable {
     /// The samples of the current round trip.
     private struct Round: Sendable {
@@ -8,6 +12,9 @@ struct DelayEstimator: Sendable {
         var sum: Double = 0
         var count: Int = 0
     }
+
+    /// The number of rounds over which the usual minimum is averaged.
+    private static let usualRounds: Double = 12
 
     /// The moving average of the samples.
     private(set) var smoothed: Double = 0.1
@@ -21,13 +28,29 @@ struct DelayEstimator: Sendable {
     /// A sample far below the long minimum that no later one has confirmed.
     private var outlier: (value: Double, time: Instant)?
     private var round: Round = Round()
+    private var reversals: NoiseEstimator
+    /// The moving average of the rounds' minima, and its lowest value in 30 seconds.
+    private var usual: (minimum: Double, rounds: Double, lowest: HalvedExtreme)
+    /// How far the base lies above the long minimum.
+    private var offset: Double = 0
 
     @inline(__always)
-    init(now: Instant) { (longMinimum, recentMinimum) = (.least(from: now), .least(from: now)) }
+    init(now: Instant) {
+        (longMinimum, recentMinimum) = (.least(from: now), .least(from: now))
+        (reversals, usual) = (NoiseEstimator(now: now), (0, 0, .least(from: now)))
+    }
+
+    /// How much the rounds' minima vary at random; zero on an even path.
+    @inline(__always)
+    var noise: Double { reversals.value }
+
+    /// The delay above the base that noise alone can explain.
+    @inline(__always)
+    var noiseAllowance: Double { 4 * noise + min(jitter / 2, 4 * noise) }
 
     /// The round-trip time without a queue.
     @inline(__always)
-    var base: Double { longMinimum.value.isFinite ? longMinimum.value : smoothed }
+    var base: Double { longMinimum.value.isFinite ? longMinimum.value + offset : smoothed }
 
     /// How long packets wait in a queue, judging by the fastest of the last round trip.
     @inline(__always)
@@ -58,14 +81,29 @@ struct DelayEstimator: Sendable {
     }
 
     /// Ends a round trip, and returns its lowest sample's distance from the base, if it had a sample.
-    mutating func endRound() -> Double? {
+    ///
+    /// Variation of up to `resolution` comes from the size of packets, and is no noise.
+    mutating func endRound(resolution: Double, now: Instant) -> Double? {
         defer { round = Round() }
         guard round.count > 0 else { return nil }
         if round.count > 1 {
             let spread: Double = round.sum / Double(round.count) - round.minimum
             jitter += (min(spread, max(0.15 * base, 0.002)) - jitter) / 16
         }
+        reversals.record(round.minimum, resolution: resolution, now: now)
+        updateOffset(now: now)
         return round.minimum - base
+    }
+
+    /// The usual minimum may include a standing queue, so the noise bounds how far it can raise the base.
+    private mutating func updateOffset(now: Instant) {
+        usual.rounds = min(usual.rounds + 1, Self.usualRounds)
+        usual.minimum += (round.minimum - usual.minimum) / usual.rounds
+        if usual.rounds == Self.usualRounds {
+            usual.lowest.note(usual.minimum, window: 30, now: now)
+        }
+        let distance: Double = min(usual.minimum, usual.lowest.value) - longMinimum.value
+        offset = max(min(distance, 5 * reversals.peak), 0)
     }
 
     /// Returns the value with which a sample counts towards the base, or `nil` if it needs confirmation.

@@ -75,7 +75,9 @@ extension Drift {
     mutating func lookForRival(roundDelay: Double?) {
         // What a round saw itself counts too: behind a cut the delay of before lasts longer than rounds of a few packets.
         let delay = min(queueDelay, roundDelay ?? .infinity)
-        let limit = max(1.5 * target(ofPackets: max(packets, 16)), baseTime / 4 + 4 * packetTime)
+        let limit =
+            max(1.5 * target(ofPackets: max(packets, 16)), baseTime / 4 + 4 * packetTime) + 10
+            * delays.noise
         if delay < target, drain == nil { rival.yielded -= (rival.yielded - size) / 4 }
         rival.yielded = max(rival.yielded, size)
         let isInVain = rival.yielded > max(4 * size, 32 * packet)

@@ -89,7 +89,7 @@ extension Drift {
     /// Two slices of a round trip with less than half of the rate, beside a queue.
     private mutating func lookForSlowerLink() {
         let length = now.seconds(since: slice.began)
-        guard length >= max(baseTime, 0.001) else { return }
+        guard length >= max(baseTime + 8 * delays.noise, 0.001) else { return }
         slices = (slices.second, slice.bytes / length)
         slice = Slice(began: now)
         let greater = max(slices.first, slices.second)

@@ -42,6 +42,8 @@ struct Drift: Sendable {
     static let localRoundTrip: Double = 0.004
     /// With no more than this in flight, a connection counts as idle.
     private static let trickleBytes: Double = 6000
+    /// Bytes per second above which the hosts limit a flow rather than the link.
+    private static let hostLimitedRate: Double = 150e6
     /// More than any link of ours holds; bounds the memory of sent packets.
     static let maximumBytes = 256 << 20
 
@@ -57,6 +59,7 @@ struct Drift: Sendable {
 
     // The path.
     private(set) var delays: DelayEstimator
+    private var deficit: RateDeficit
     var bandwidth = RecentMaximum()
     var longBandwidth = HalvedExtreme.greatest(from: .zero)
     var burst = RecentMaximum()
@@ -108,7 +111,7 @@ struct Drift: Sendable {
         packet = Double(packetBytes)
         self.share = share
         size = Double(Self.initialPackets * packetBytes)
-        delays = DelayEstimator(now: now)
+        (delays, deficit) = (DelayEstimator(now: now), RateDeficit(now: now))
         longBandwidth = .greatest(from: now)
         drained = now
         lastFull = now
@@ -152,6 +155,25 @@ struct Drift: Sendable {
     func target(ofPackets packets: Double) -> Double {
         let root = packets.squareRoot().squareRoot()
         return (0.3 / root * max(baseTime, 0.005) + 0.8 * delays.jitter + packetTime) * share
+            + delays.noiseAllowance + noiseMargin + hostAllowance
+    }
+
+    /// Above the rate of gigabit Ethernet, the hosts are the bottleneck, and need a queue to work in parallel.
+    @inline(__always)
+    private var hostAllowance: Double {
+        guard bandwidth.value > Self.hostLimitedRate, size > Self.hostLimitedRate * smoothed else {
+            return 0
+        }
+        return share < 1 ? 0.002 : 0.003
+    }
+
+    /// Keeps the target of other traffic above that of the background class on a noisy path.
+    ///
+    /// A transfer that starts beside this flow takes part of its queue for the base. The margin
+    /// therefore grows while this flow loses rate, until that transfer yields.
+    @inline(__always)
+    private var noiseMargin: Double {
+        share < 1 ? 0 : (8 + min(96 * deficit.value, 24)) * delays.noise
     }
 
     /// How long the link took for a packet at best in the last ten seconds.
@@ -271,8 +293,18 @@ struct Drift: Sendable {
 
     // MARK: Rounds
 
+    /// How much the rounds' minima vary on an even link, because packets are whole and some are lost.
+    private var delayResolution: Double {
+        let steps: Double = packetTime * (0.5 + 8 * loss)
+        // A transfer that noise has held back so far takes the link for slower than it is.
+        return share < 1 ? min(steps, baseTime / 48) : steps
+    }
+
     private mutating func endRound(_ sample: AckSample) {
-        let roundDelay: Double? = delays.endRound()
+        let roundDelay: Double? = delays.endRound(resolution: delayResolution, now: now)
+        if round.isFull, mode != .start, drain == nil {
+            deficit.record(Double(window) / max(smoothed, 1e-6), now: now)
+        }
         let delay: Double = roundDelay ?? 0
         let isQuiet = delay < baseTime / 8
         if isQuiet { quietTally.add(round.tally) }
