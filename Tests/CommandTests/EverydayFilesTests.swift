@@ -71,6 +71,39 @@ struct EverydayFilesTests {
         #expect(saved.hasSuffix("/in/d\n") && !saved.contains("/./"))
     }
 
+    @Test("many files are offered in their order, also around one that cannot be sent")
+    func batches() throws {
+        let room = try Household(["ada", "bob"])
+        let offered = try room[0].shell(
+            """
+            for name in $(seq 70); do echo $name >$name; done; rm 40; mkfifo 40
+            huddle send --no-wait $(seq 70) >offered 2>errors && false
+            grep -q 'cannot send 40' errors; cut -d' ' -f2 offered | xargs
+            huddle files --json | grep -oP '"name":"\\K[0-9]+' | xargs
+            """
+        )
+        let names = (1...70).filter { $0 != 40 }.map(String.init).joined(separator: " ") + "\n"
+        #expect(offered == names + names)
+        try room[1].eventually("huddle files | grep -w 70")
+        try room[1].shell("huddle files get --all --into in; cd in; ls -v >../list")
+        #expect(try room[1].shell("cd in; cat $(cat ../list) | xargs") == names)
+    }
+
+    @Test("the paths of open files are read by the command, because the node has other ones")
+    func descriptors() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell(
+            """
+            echo one | huddle send --no-wait /dev/stdin
+            echo two >file; huddle send --no-wait /dev/stdin --name second <file
+            huddle send --no-wait <(echo three) --name third
+            huddle send /dev/fd/99 && false
+            """
+        )
+        try room[1].eventually("huddle files get stdin second third")
+        #expect(try room[1].shell("cd \(received); cat stdin second third") == "one\ntwo\nthree\n")
+    }
+
     @Test("a pipe is sent to the XDG download folder, and its copy goes with the offer")
     func pipe() throws {
         let room = try Household(["ada", "bob"])

@@ -29,7 +29,9 @@ struct AudienceTests {
         func offer(_ path: String, to recipients: [Member]) async throws -> Huddle.Attachment {
             let keys = recipients.map(\.participant.node.id)
             return try await participant.run { [sharing] in
-                try await sharing.offer(FileSource(FilePath(path)), name: "file", to: keys) { _ in }
+                let source = try FileSource(FilePath(path))
+                let draft = try await sharing.prepare(source, name: "file", to: keys) { _ in }
+                return try await sharing.offer([draft])[0]
             }
         }
 

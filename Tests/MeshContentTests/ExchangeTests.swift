@@ -25,6 +25,23 @@ import Testing
         #expect(swarm.nodes[0].exchange.holders(of: content.id) == [Swarm.id(1)])
     }
 
+    @Test("open streams fetch only their windows, and keep no other content waiting")
+    func streams() {
+        let swarm = Swarm(2)
+        let contents = (0..<6).map { Swarm.content(20 * Self.chunk, salt: $0) }
+        for (index, content) in contents.enumerated() {
+            swarm.give(0, content)
+            swarm.fetch(1, content.id, sizes: [UInt64(20 * Self.chunk)])
+            guard index < 5 else { continue }
+            let mode = FetchMode.streaming(2..<5, reader: Swarm.id(1))
+            swarm.nodes[1].exchange.setMode(mode, of: content.id, now: swarm.now)
+        }
+        #expect(swarm.run { $0.nodes[1].held == [contents[5].id] })
+        for content in contents.prefix(5) {
+            #expect(swarm.nodes[1].chunks[content.id]?.keys.sorted() == [2, 3, 4])
+        }
+    }
+
     @Test("peers that hold only the same part are not holders for each other")
     func samePart() {
         let swarm = Swarm(3)

@@ -54,6 +54,8 @@ import Testing
             .refuseMove(MoveID(participant: participant, number: 3), note: "not your turn"),
             .addAttachment(JournalTests.entry(7, metadata: 20)),
             .removeAttachment(JournalTests.entry(7).id),
+            .addAttachments([JournalTests.entry(8), JournalTests.entry(9, metadata: 20)]),
+            .removeAttachments([JournalTests.entry(8).id, JournalTests.entry(9).id]),
             .acknowledgeConflict(.value, key: "k"), .acknowledgeConflict(.ending, key: ""),
         ] + playback.map { .playback(PlaybackTests.operation($0, at: 5)) }
 
@@ -133,7 +135,7 @@ import Testing
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
             numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x26)
-                + [0x28, 0x2a, 0x30, 0x31, 0x38, 0x40]
+                + [0x28, 0x2a, 0x30, 0x31, 0x32, 0x33, 0x38, 0x40]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))
     }

@@ -97,6 +97,18 @@ import Testing
             .refused(.noSuchAttachment),
             .refused(.noSuchAttachment)
         ),
+        row(
+            .addAttachments([1, 2].map { JournalTests.entry($0) }),
+            .refused(.notJoined),
+            .accepted,
+            .accepted
+        ),
+        row(
+            .removeAttachments([JournalTests.entry(1).id]),
+            .refused(.notJoined),
+            .accepted,
+            .accepted
+        ),
         row(.playback(PlaybackTests.film), .refused(.notJoined), .accepted, .accepted),
         row(
             .acknowledgeConflict(.value, key: "k"),

@@ -40,6 +40,24 @@ import Testing
         #expect(events.last == .attachmentRemoved(Bench.session, Self.entry(1).id))
     }
 
+    @Test("a batch is added whole or not at all, and a removal skips what is gone")
+    func batches() {
+        func add(_ numbers: some Sequence<Int>) -> RoomCommand {
+            .addAttachments(numbers.map { Self.entry($0) })
+        }
+        var bench = Bench.joined()
+        #expect(bench.apply(add([3, 1, 2])) == .done)
+        #expect(bench.apply(add([4, 1])) == .refused(.invalid))
+        #expect(bench.apply(add([4, 4])) == .refused(.invalid))
+        #expect(bench.apply(.removeAttachments([1, 9, 1].map { Self.entry($0).id })) == .done)
+        #expect(ids(bench) == [3, 2].map { Self.entry($0).id })
+        for start in stride(from: 100, to: 580, by: 32) { bench.apply(add(start..<start + 32)) }
+        #expect(bench.apply(add(600..<631)) == .refused(.full(.ownAttachments, limit: 512)))
+        #expect(bench.apply(add(600..<630)) == .done)
+        #expect(ids(bench).count == 512)
+        #expect(SessionLimits.journalBatch * SessionLimits.entryBytes < Limits.commandBytes)
+    }
+
     @Test("no stranger adds, none twice, and with control of the lead only the lead") func rights()
     {
         var bench = Bench.joined()

@@ -1,4 +1,4 @@
-import Huddle
+package import Huddle
 import MeshCrypto
 import MeshStore
 import MeshWire
@@ -16,11 +16,18 @@ extension ControlServer {
         return directory.entries.map { directory.describe($0.key) }
     }
 
-    func sendFile(_ path: String, to texts: [String], guest: String?) async throws -> FileReply {
+    func sendFiles(_ paths: [String], to texts: [String], guest: String?) async throws -> FileReply
+    {
         let directory: MemberDirectory = await names.directory()
         let recipients: [NodeID] = try texts.map { try directory.resolve($0, in: .recipients) }
-        let source: FilePath = FilePath(percentEncoded: path)
-        return FileReply(file: try await files.send(source, to: recipients, guest: guest))
+        let sources: [FilePath] = paths.map(FilePath.init(percentEncoded:))
+        let offers: [FileInfo] = try await files.send(sources, to: recipients, guest: guest)
+        return FileReply(file: offers[0], more: paths.count > 1 ? Array(offers.dropFirst()) : nil)
+    }
+
+    /// Returns the offer with an ID, and the session through which it can be fetched.
+    package func offer(_ id: String) async throws -> (Attachment, FileSharing) {
+        try await files.offer(id)
     }
 
     func verify(_ text: String) async throws -> KeyOwner {

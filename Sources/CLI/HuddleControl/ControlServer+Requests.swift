@@ -63,8 +63,8 @@ extension ControlServer {
         case .verifyKey(let fingerprint): return try await verify(fingerprint)
         case .sendChat(let text, let guest):
             return try await sendChat(text, guest: guest, on: connection, receivedAt: arrival)
-        case .sendFile(let path, let to, let guest):
-            return try await sendFile(path, to: to ?? [], guest: guest)
+        case .sendFile(let path, let more, let to, let guest):
+            return try await sendFiles([path] + (more ?? []), to: to ?? [], guest: guest)
         case .acceptFile(let file, let folder):
             return FileReply(
                 file: try await files.accept(file, into: folder.map(FilePath.init(percentEncoded:)))

@@ -30,7 +30,7 @@ package enum Request: Codable, Sendable {
     /// `guest` names the browser guest who wrote the text.
     case sendChat(text: String, guest: String? = nil)
     /// Paths are absolute and percent-encoded.
-    case sendFile(path: String, to: [String]? = nil, guest: String? = nil)
+    case sendFile(path: String, more: [String]? = nil, to: [String]? = nil, guest: String? = nil)
     case acceptFile(file: String, folder: String? = nil)
     case declineFile(file: String)
     case removeFile(file: String)

@@ -6,19 +6,20 @@ package enum FetchMode: Hashable, Sendable {
     case whole
     /// The same, but only after the driver has said which chunks it has already.
     case resuming
-    /// The chunks just after a read position, nearest first; `reader` is this node.
-    case streaming(from: Int, reader: NodeID)
+    /// The chunks from a read position on, nearest first; `reader` is this node.
+    case streaming(Range<Int>, reader: NodeID)
 }
 
 /// Chooses which of the missing chunks to request from a holder.
 struct ChunkPicker: Sendable {
-    /// How many chunks a stream fetches beyond its read position, 8 MiB.
-    private static let readAhead: Int = 128
-
     var mode: FetchMode = .whole
     /// The chunks that are neither verified nor requested.
     var missing: ChunkSet = ChunkSet(capacity: 0)
     private var generator: SeededGenerator
+    /// The chunk after the one that was taken last.
+    private var successor: Int = -1
+
+    var isStreaming: Bool { if case .streaming = mode { true } else { false } }
 
     init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
 
@@ -27,12 +28,16 @@ struct ChunkPicker: Sendable {
         let partial: [Server] = servers.filter { $0.holding == .part }
         let chunk: Int? =
             switch mode {
+            // While no chunk is rarer than another, both disks are spared their seeks.
+            case .whole where partial.isEmpty && missing.contains(successor): successor
             case .whole: rare(for: server, partial: partial)
             case .resuming: nil
-            case .streaming(let start, let reader):
-                near(start, for: server, partial: partial, reader: reader)
+            case .streaming(let chunks, let reader):
+                near(chunks, for: server, partial: partial, reader: reader)
             }
-        if let chunk { missing.remove(chunk) }
+        guard let chunk else { return nil }
+        missing.remove(chunk)
+        successor = chunk + 1
         return chunk
     }
 
@@ -52,10 +57,14 @@ struct ChunkPicker: Sendable {
     }
 
     /// Readers at one position ask a full holder for different chunks, and get the rest from each other.
-    private func near(_ start: Int, for server: Server, partial: [Server], reader: NodeID) -> Int? {
-        let window: [Int] = (start..<start + Self.readAhead).filter {
-            missing.contains($0) && server.has($0)
-        }
+    private func near(
+        _ chunks: Range<Int>,
+        for server: Server,
+        partial: [Server],
+        reader: NodeID
+    ) -> Int? {
+        let start: Int = chunks.lowerBound
+        let window: [Int] = chunks.filter { missing.contains($0) && server.has($0) }
         guard server.holding == .all else { return window.first }
         let unshared: [Int] = window.filter { chunk in
             !partial.contains { $0.pause == nil && $0.has(chunk) }

@@ -313,12 +313,16 @@ package struct ContentExchange: Sendable {
     }
 
     /// The contents that are fetched now: what somebody waits for first, then what is small.
+    ///
+    /// A stream has no end, so it takes no other content's place.
     private var active: [ContentID] {
-        let ready = order.filter { fetches[$0]?.fetch.hasHolder == true }
+        var ready = order.filter { fetches[$0]?.fetch.hasHolder == true }
+        let streams: [ContentID] = ready.filter { fetches[$0]?.fetch.picker.isStreaming == true }
+        ready.removeAll(where: streams.contains)
         let ranked = ready.enumerated().sorted { left, right in
             (rank(left.element), left.offset) < (rank(right.element), right.offset)
         }
-        return ranked.prefix(Self.fetchesMaximum).map(\.element)
+        return streams + ranked.prefix(Self.fetchesMaximum).map(\.element)
     }
 
     private func rank(_ content: ContentID) -> Int {

@@ -71,8 +71,8 @@ package struct Fetch: Sendable {
     /// Chunks that came and have no verdict yet.
     private var unverified: [Int] = []
 
-    /// Chunks asked for or waiting for a verdict, 4 MiB.
-    static let chunksAhead = 64
+    /// Chunks asked for or waiting for a verdict, 8 MiB.
+    static let chunksAhead = 128
 
     /// A fetch that `seed` gives its order.
     package init(_ content: ContentID, sizes: ContentSizes, seed: UInt64) {

@@ -44,6 +44,9 @@ package final class Attachments {
 
     package func tree(of content: ContentID) -> ContentTree? { exchange.tree(of: content) }
 
+    /// The number of connected nodes that hold all of a content.
+    package func holderCount(of content: ContentID) -> Int { exchange.holders(of: content).count }
+
     func handle(_ command: AttachmentCommand, now: Instant) {
         needsPoll = true
         switch command {

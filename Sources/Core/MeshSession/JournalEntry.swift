@@ -165,28 +165,33 @@ extension RoomState {
         sessions.reduce(0) { sum, session in sum + session.journal.count { $0.node == node } }
     }
 
-    /// Puts an entry into a session's journal.
+    /// Adds entries to a session's journal, all or none.
     mutating func add(
-        _ entry: JournalEntry,
+        _ entries: [JournalEntry],
         by caller: Participant,
         sessionAt index: Int
     ) throws(CommandRefusal) {
-        guard !sessions.contains(where: { $0.attachment(entry.id) != nil }) else {
-            throw .invalid
-        }
+        let ids: Set<AttachmentID> = Set(entries.map(\.id))
+        guard ids.count == entries.count,
+            !sessions.contains(where: { $0.journal.contains { ids.contains($0.entry.id) } })
+        else { throw .invalid }
         let limit = sessions[index].options.attachmentLimit
-        guard entry.size <= limit else { throw .tooLarge(limit: Int(clamping: limit)) }
-        guard journalCount < SessionLimits.journalEntries else {
+        guard entries.allSatisfy({ $0.size <= limit }) else {
+            throw .tooLarge(limit: Int(clamping: limit))
+        }
+        guard journalCount + entries.count <= SessionLimits.journalEntries else {
             throw .full(.journal, limit: SessionLimits.journalEntries)
         }
         let node = caller.process.nodeID
-        guard journalCount(of: node) < SessionLimits.journalEntriesOfNode else {
+        guard journalCount(of: node) + entries.count <= SessionLimits.journalEntriesOfNode else {
             throw .full(.ownAttachments, limit: SessionLimits.journalEntriesOfNode)
         }
-        try requireRoom(forBytes: entry.byteCount)
-        let record = JournalRecord(entry: entry, author: caller.id, node: node)
-        sessions[index].journal.append(record)
-        events.append(.attachmentAdded(sessions[index].id, record))
+        try requireRoom(forBytes: entries.reduce(0) { $0 + $1.byteCount })
+        for entry in entries {
+            let record = JournalRecord(entry: entry, author: caller.id, node: node)
+            sessions[index].journal.append(record)
+            events.append(.attachmentAdded(sessions[index].id, record))
+        }
     }
 
     /// Takes an entry out of a session's journal, for all.

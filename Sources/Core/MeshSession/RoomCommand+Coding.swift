@@ -24,6 +24,8 @@
 //   0x2A refuseMove     move: participant · number u64 · text note
 //   0x30 addAttachment  entry (see JournalEntry), at most 2 KiB
 //   0x31 removeAttachment   attachment 16
+//   0x32 addAttachments     n · n × entry, n ≤ 32
+//   0x33 removeAttachments  n · n × attachment 16, n ≤ 32
 //   0x38 playback       operation (see PlaybackOperation+Coding.swift)
 //   0x40 acknowledgeConflict   subject u8 · text key
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
@@ -115,6 +117,12 @@ extension RoomCommand {
             writer.write(entry)
         case .removeAttachment(let attachment):
             writer.write(attachment)
+        case .addAttachments(let entries):
+            writer.writeCount(entries.count)
+            for entry in entries { writer.write(entry) }
+        case .removeAttachments(let ids):
+            writer.writeCount(ids.count)
+            for id in ids { writer.write(id) }
         case .playback(let operation):
             operation.write(to: &writer)
         case .insert(let key, let element), .withdraw(let key, let element):
@@ -211,6 +219,18 @@ extension RoomCommand {
             command = .addAttachment(try reader.readJournalEntry())
         case .removeAttachment:
             command = .removeAttachment(try reader.read())
+        case .addAttachments:
+            var entries: [JournalEntry] = []
+            for _ in 0..<(try reader.readCount(limit: SessionLimits.journalBatch)) {
+                entries.append(try reader.readJournalEntry())
+            }
+            command = .addAttachments(entries)
+        case .removeAttachments:
+            var ids: [AttachmentID] = []
+            for _ in 0..<(try reader.readCount(limit: SessionLimits.journalBatch)) {
+                ids.append(try reader.read())
+            }
+            command = .removeAttachments(ids)
         case .playback:
             command = .playback(try PlaybackOperation(reading: &reader))
         case .acknowledgeConflict:

@@ -59,6 +59,10 @@ package enum RoomCommand: Hashable, Sendable {
     case addAttachment(JournalEntry)
     /// 0x31: takes an attachment out, for all.
     case removeAttachment(AttachmentID)
+    /// 0x32: adds several attachments, all or none.
+    case addAttachments([JournalEntry])
+    /// 0x33: removes those of several attachments that exist.
+    case removeAttachments([AttachmentID])
     /// 0x38: somebody wants something of the session's playback.
     case playback(PlaybackOperation)
     /// 0x40: a conflict is seen and needs no memory any more.
@@ -99,6 +103,8 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case refuseMove = 0x2a
     case addAttachment = 0x30
     case removeAttachment = 0x31
+    case addAttachments = 0x32
+    case removeAttachments = 0x33
     case playback = 0x38
     case acknowledgeConflict = 0x40
 }
@@ -118,7 +124,9 @@ extension CommandType {
         setProfile.rawValue: profilePace,
         requestState.rawValue: statePace,
         addAttachment.rawValue: journalPace,
+        addAttachments.rawValue: journalPace,
         removeAttachment.rawValue: removalPace,
+        removeAttachments.rawValue: removalPace,
     ]
 }
 
@@ -283,6 +291,8 @@ extension RoomCommand {
         case .refuseMove: .refuseMove
         case .addAttachment: .addAttachment
         case .removeAttachment: .removeAttachment
+        case .addAttachments: .addAttachments
+        case .removeAttachments: .removeAttachments
         case .playback: .playback
         case .acknowledgeConflict: .acknowledgeConflict
         }
@@ -334,6 +344,11 @@ extension RoomCommand {
             try Self.require(note.utf8.count, atMost: SessionLimits.noteBytes)
         case .addAttachment(let entry):
             try entry.validate()
+        case .addAttachments(let entries):
+            try Self.require(entries.count, atMost: SessionLimits.journalBatch)
+            for entry in entries { try entry.validate() }
+        case .removeAttachments(let ids):
+            try Self.require(ids.count, atMost: SessionLimits.journalBatch)
         case .playback(let operation):
             try operation.validate()
         case .acknowledgeConflict(_, let key):

@@ -96,11 +96,21 @@ extension RoomState {
             return .done
         case .addAttachment(let entry):
             try requireControl(caller, sessionAt: index)
-            try add(entry, by: caller, sessionAt: index)
+            try add([entry], by: caller, sessionAt: index)
             return .done
         case .removeAttachment(let attachment):
             try require(sessions[index].options.removing, of: origin, sessionAt: index)
             try removeAttachment(attachment, sessionAt: index)
+            return .done
+        case .addAttachments(let entries):
+            try requireControl(caller, sessionAt: index)
+            try add(entries, by: caller, sessionAt: index)
+            return .done
+        case .removeAttachments(let ids):
+            try require(sessions[index].options.removing, of: origin, sessionAt: index)
+            for id in ids where sessions[index].attachment(id) != nil {
+                try removeAttachment(id, sessionAt: index)
+            }
             return .done
         case .requestState:
             let request = StateRequest(sessions[index], by: caller.id, at: position)

@@ -28,6 +28,8 @@ package enum SessionLimits {
     package static let journalEntries = 4096
     /// Entries of the journals of a room that one node added.
     package static let journalEntriesOfNode = 512
+    /// The most entries that one command adds or removes; so many of the largest fit into a command.
+    package static let journalBatch: Int = 32
     /// Bytes of the largest attachment, 64 GiB.
     package static let attachmentBytes: UInt64 = 64 << 30
     /// Bytes of an attachment's name.

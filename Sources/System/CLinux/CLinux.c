@@ -1039,6 +1039,8 @@ int linux_sync(int fd) { return RETRY(fsync(fd)); }
 
 int linux_sync_all(int fd) { return RETRY(syncfs(fd)); }
 
+int linux_start_writeback(int fd) { return RETRY(sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE)); }
+
 int linux_compare_versions(const char *left, const char *right) { return strverscmp(left, right); }
 
 int linux_rename(int directory, const char *from, const char *to, bool replace) {

@@ -6,6 +6,8 @@ package protocol ChunkStorage: Sendable {
     var shape: ContentShape { get }
     /// Whether other programs may change the bytes, so that a chunk must be verified before it is served.
     var isMutable: Bool { get }
+    /// Remembers the chunks that have been hashed, if they may have to be verified again.
+    var verifier: ChunkVerifier? { get }
     /// Returns `nil` for a chunk that is not stored.
     func read(chunk: Int) throws(FileError) -> [UInt8]?
     /// Returns the chunk that was evicted to make room, if any.
@@ -13,7 +15,9 @@ package protocol ChunkStorage: Sendable {
 }
 
 extension ChunkStorage {
-    /// Hashes all chunks, and calls `progress` with the number of bytes so far.
+    package var verifier: ChunkVerifier? { nil }
+
+    /// Hashes all chunks on two threads, and calls `progress` with the number of bytes so far.
     ///
     /// An `audience` becomes part of the identifier, and limits who is served the content.
     @concurrent
@@ -22,17 +26,12 @@ extension ChunkStorage {
         progress: @Sendable (UInt64) -> Void
     ) async throws(ContentSourceError) -> (id: ContentID, tree: ContentTree) {
         var leaves: [Digest] = []
-        for chunk in 0..<shape.chunks {
+        for (first, second) in halvedRuns {
             guard !Task.isCancelled else { throw .cancelled }
-            let bytes: [UInt8]?
-            do { bytes = try read(chunk: chunk) } catch { throw .system(error) }
-            guard let bytes, bytes.count == shape.byteCount(ofChunk: chunk) else {
-                throw .changedWhileReading
-            }
-            leaves.append(StoredContent.hash(.leaf, bytes))
-            guard chunk % 256 == 0 else { continue }
-            progress(UInt64(chunk * ContentLimits.chunkBytes))
-            await Task.yield()
+            progress(UInt64(first.lowerBound * ContentLimits.chunkBytes))
+            async let later: Result<[Digest], ContentSourceError> = hash(second)
+            leaves += try hash(first).get()
+            leaves += try await later.get()
         }
         let tree: ContentTree? = ContentTree(
             shape: shape,
@@ -44,15 +43,52 @@ extension ChunkStorage {
         return (ContentID(words: StoredContent.hash(.root, tree.record).words), tree)
     }
 
+    private func hash(_ chunks: Range<Int>) -> Result<[Digest], ContentSourceError> {
+        var leaves: [Digest] = []
+        for chunk in chunks {
+            let bytes: [UInt8]?
+            do { bytes = try read(chunk: chunk) } catch { return .failure(.system(error)) }
+            guard let bytes, bytes.count == shape.byteCount(ofChunk: chunk) else {
+                return .failure(.changedWhileReading)
+            }
+            let leaf: Digest = StoredContent.hash(.leaf, bytes)
+            verifier?.remember(bytes, chunk: chunk, leaf: leaf)
+            leaves.append(leaf)
+        }
+        return .success(leaves)
+    }
+
+    /// Returns a chunk if it is stored and hashes to `leaf`.
+    package func read(chunk: Int, expecting leaf: Digest) -> [UInt8]? {
+        guard let bytes = try? read(chunk: chunk), !bytes.isEmpty else { return nil }
+        let isIntact: Bool =
+            verifier?.verify(bytes, chunk: chunk, leaf: leaf)
+            ?? (StoredContent.hash(.leaf, bytes) == leaf)
+        return isIntact ? bytes : nil
+    }
+
     /// The stored chunks that match the tree.
     @concurrent
     package func verifiedChunks(of tree: ContentTree) async -> [Int] {
+        @Sendable func verify(_ chunks: Range<Int>) -> [Int] {
+            chunks.filter { chunk in
+                tree.leaf(chunk).flatMap { read(chunk: chunk, expecting: $0) } != nil
+            }
+        }
         var chunks: [Int] = []
-        for chunk in 0..<shape.chunks {
-            guard let bytes = try? read(chunk: chunk), !bytes.isEmpty else { continue }
-            if StoredContent.hash(.leaf, bytes) == tree.leaf(chunk) { chunks.append(chunk) }
-            if chunk % 256 == 0 { await Task.yield() }
+        for (first, second) in halvedRuns {
+            async let later: [Int] = verify(second)
+            chunks += verify(first)
+            chunks += await later
         }
         return chunks
+    }
+
+    /// All chunks in runs of 32 MiB, each divided between two threads.
+    private var halvedRuns: [(first: Range<Int>, second: Range<Int>)] {
+        stride(from: 0, to: shape.chunks, by: 512).map { start in
+            let end: Int = min(start + 512, shape.chunks)
+            return (start..<(start + end) / 2, (start + end) / 2..<end)
+        }
     }
 }

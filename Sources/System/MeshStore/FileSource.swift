@@ -18,6 +18,7 @@ package struct FileSource: ChunkStorage {
     /// Those of the file or of the folder itself, when it was listed.
     package private(set) var attributes: FileAttributes?
     package var isMutable: Bool { true }
+    package internal(set) var verifier: ChunkVerifier? = ChunkVerifier()
 
     private let root: FilePath
     private let header: [UInt8]
@@ -129,7 +130,9 @@ package struct FileSource: ChunkStorage {
         }
         for part in parts[low...].prefix(while: { $0.range.lowerBound < wanted.upperBound }) {
             let range: Range<UInt64> = wanted.clamped(to: part.range)
-            bytes += try part.path.read(range.count, at: range.lowerBound - part.range.lowerBound)
+            let offset: UInt64 = range.lowerBound - part.range.lowerBound
+            let piece: [UInt8] = try part.path.read(range.count, at: offset)
+            if bytes.isEmpty { bytes = piece } else { bytes += piece }
         }
         return bytes
     }

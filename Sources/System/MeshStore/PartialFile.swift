@@ -17,6 +17,7 @@ package final class PartialFile: ChunkStorage {
 
     package let shape: ContentShape
     package var isMutable: Bool { false }
+    package let verifier: ChunkVerifier? = ChunkVerifier()
     private let path: FilePath
     private let file: FileDescriptor
 
@@ -41,6 +42,8 @@ package final class PartialFile: ChunkStorage {
 
     package func store(_ bytes: [UInt8], chunk: Int) throws(FileError) -> Int? {
         try file.write(bytes.raw, at: Int64(chunk * ContentLimits.chunkBytes))
+        // The disk works during the transfer, so that the final sync has little left to do.
+        if chunk % 256 == 255 { _ = linux_start_writeback(file.number) }
         return nil
     }
 
@@ -76,12 +79,13 @@ package final class PartialFile: ChunkStorage {
         if target.name != FilePath(name) {
             notes.insert("'\(name)' is named '\(target.name)' here", at: 0)
         }
-        let source: FileSource =
+        var source: FileSource =
             if let manifest {
                 try FileSource(target, manifest: manifest, locations: writer.locations)
             } else {
                 FileSource(target, shape: shape)
             }
+        source.verifier = verifier
         return Delivery(path: target, source: source, notes: notes)
     }
 

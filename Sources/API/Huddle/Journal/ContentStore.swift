@@ -7,6 +7,23 @@ import Synchronization
 
 /// Does the engine's disk work for attachments, away from the node's thread.
 final class ContentStore {
+    private typealias Arrival = (part: ContentExchange.Verification, file: (any ChunkStorage)?)
+    private typealias Receipt = Result<(ContentExchange.Verdict, evicted: Int?), FileError>
+
+    private struct Read: Sendable {
+        let content: ContentID
+        let chunk: Int
+        let peer: NodeID
+        let file: (any ChunkStorage)?
+        /// What the chunk must hash to, if its file may have changed.
+        let leaf: Digest?
+
+        func perform() -> [UInt8]? {
+            guard let leaf else { return try? file?.read(chunk: chunk) }
+            return file?.read(chunk: chunk, expecting: leaf)
+        }
+    }
+
     var reporters: [RequestID: TransferReporter] = [:]
     /// The most recent failure to store a chunk.
     private(set) var failure: JournalError?
@@ -15,6 +32,17 @@ final class ContentStore {
     var external: [ContentID: any ChunkStorage] = [:]
     /// The external content whose storage failed, and why.
     var errors: [ContentID: ContentSourceError] = [:]
+
+    /// The number of open streams that use each cache in ``external``.
+    var streamCounts: [ContentID: Int] = [:]
+    private let arrivals: BatchQueue<Arrival, Receipt> = BatchQueue(
+        work: { ContentStore.verify($0.part, into: $0.file) },
+        finish: { arrival, receipt, node in node.contents.finish(arrival, receipt, on: node) }
+    )
+    private let reads: BatchQueue<Read, [UInt8]?> = BatchQueue(
+        work: { $0.perform() },
+        finish: { read, bytes, node in node.contents.finish(read, bytes, on: node) }
+    )
 
     private func storage(of content: ContentID) -> (any ChunkStorage)? {
         external[content] ?? files[content]
@@ -27,7 +55,7 @@ final class ContentStore {
         node.handle(.attachment(.pin(stored.id, stored.tree)))
     }
 
-    func removeAll() { (files, external, errors) = ([:], [:], [:]) }
+    func removeAll() { (files, external, errors, streamCounts) = ([:], [:], [:], [:]) }
 
     func handle(_ event: AttachmentEvent, on node: isolated Node) {
         switch event {
@@ -50,34 +78,21 @@ final class ContentStore {
             }
         case .discard(let content):
             guard !node.engine.attachments.known.contains(content) else { return }
-            (files[content], external[content]) = (nil, nil)
-        case .verify(let part):
-            let file: (any ChunkStorage)? = storage(of: part.content)
-            Task {
-                do throws(FileError) {
-                    let (verdict, evicted) = try await Self.verify(part, into: file)
-                    if let evicted {
-                        node.handle(.attachment(.evicted(part.content, chunk: evicted)))
-                    }
-                    node.handle(.attachment(.verified(part, verdict)))
-                } catch {
-                    node.contents.failure = JournalError(error, needed: file?.shape.size ?? 0)
-                    node.handle(.attachment(.verified(part, .notKept)))
-                    node.contents.fail(part.content, .system(error), on: node)
-                }
-            }
+            (files[content], external[content], streamCounts[content]) = (nil, nil, nil)
+        case .verify(let part): arrivals.add((part, storage(of: part.content)), on: node)
         case .read(let content, let chunk, let peer):
             let file: (any ChunkStorage)? = storage(of: content)
             let leaf: Digest? =
                 file?.isMutable == true
                 ? node.engine.attachments.tree(of: content)?.leaf(chunk) : nil
-            Task {
-                let bytes: [UInt8]? = await Self.read(chunk, from: file, expecting: leaf)
-                node.handle(.attachment(.read(content, chunk: chunk, for: peer, bytes: bytes)))
-                if bytes == nil, leaf != nil {
-                    node.contents.fail(content, .changedWhileReading, on: node)
-                }
-            }
+            let read: Read = Read(
+                content: content,
+                chunk: chunk,
+                peer: peer,
+                file: file,
+                leaf: leaf
+            )
+            reads.add(read, on: node)
         case .holdersChanged(let content, let count):
             for hub in node.registry.hubs {
                 for attachment in hub.attachments where attachment.content == content {
@@ -102,26 +117,38 @@ final class ContentStore {
         node.handle(.attachment(.storageFailed(content)))
     }
 
-    @concurrent
     private static func verify(
         _ part: ContentExchange.Verification,
         into file: (any ChunkStorage)?
-    ) async throws(FileError) -> (ContentExchange.Verdict, evicted: Int?) {
+    ) -> Receipt {
         guard StoredContent.hash(part.hash, part.bytes) == part.expected else {
-            return (.wrong, nil)
+            return .success((.wrong, nil))
         }
-        guard case .chunk(let chunk) = part.part else { return (.genuine, nil) }
-        return (file == nil ? .notKept : .genuine, try file?.store(part.bytes, chunk: chunk))
+        guard case .chunk(let chunk) = part.part else { return .success((.genuine, nil)) }
+        guard let file else { return .success((.notKept, nil)) }
+        file.verifier?.remember(part.bytes, chunk: chunk, leaf: part.expected)
+        return Result { () throws(FileError) in (.genuine, try file.store(part.bytes, chunk: chunk))
+        }
     }
 
-    @concurrent
-    private static func read(
-        _ chunk: Int,
-        from file: (any ChunkStorage)?,
-        expecting leaf: Digest?
-    ) async -> [UInt8]? {
-        guard let bytes = try? file?.read(chunk: chunk) else { return nil }
-        return leaf == nil || StoredContent.hash(.leaf, bytes) == leaf ? bytes : nil
+    private func finish(_ arrival: Arrival, _ receipt: Receipt, on node: isolated Node) {
+        let part: ContentExchange.Verification = arrival.part
+        switch receipt {
+        case .success(let (verdict, evicted)):
+            if let evicted { node.handle(.attachment(.evicted(part.content, chunk: evicted))) }
+            node.handle(.attachment(.verified(part, verdict)))
+        case .failure(let error):
+            failure = JournalError(error, needed: arrival.file?.shape.size ?? 0)
+            node.handle(.attachment(.verified(part, .notKept)))
+            fail(part.content, .system(error), on: node)
+        }
+    }
+
+    private func finish(_ read: Read, _ bytes: [UInt8]?, on node: isolated Node) {
+        node.handle(
+            .attachment(.read(read.content, chunk: read.chunk, for: read.peer, bytes: bytes))
+        )
+        if bytes == nil, read.leaf != nil { fail(read.content, .changedWhileReading, on: node) }
     }
 }
 

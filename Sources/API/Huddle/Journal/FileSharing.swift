@@ -9,6 +9,15 @@ package import MeshWire
 ///
 /// Unlike ``Journal``, it copies no source and fetches nothing unasked.
 package struct FileSharing: Sendable {
+    /// A source that has been hashed, but is not on offer yet.
+    package struct Draft: Sendable {
+        fileprivate let entry: JournalEntry
+        fileprivate let tree: ContentTree
+        package let source: FileSource
+    }
+
+    /// The most offers that can be made or withdrawn at once.
+    package static let batchLimit: Int = SessionLimits.journalBatch
     /// The standing session of `huddle send`.
     package static let sessionName: String = "files"
     /// The most recipients that one file can name.
@@ -42,17 +51,17 @@ package struct FileSharing: Sendable {
         .map { [id = node.id] in $0.filter { $0.recipients.isEmpty || $0.recipients.contains(id) } }
     }
 
-    /// Hashes a source and serves it from where it is.
+    /// Hashes a source for ``offer(_:)``.
     ///
     /// Without a `type`, the offer carries the source's attributes. One with recipients has no `metadata`.
-    package func offer(
+    package func prepare(
         _ source: FileSource,
         name: String,
         type: String? = nil,
         metadata: [UInt8] = [],
         to recipients: [NodeID] = [],
         progress: @Sendable (UInt64) -> Void
-    ) async throws -> Attachment {
+    ) async throws -> Draft {
         let audience: [NodeID] = recipients.isEmpty ? [] : [node.id] + recipients
         let (content, tree) = try await source.hash(audience: audience, progress: progress)
         guard source.isUnchanged else { throw ContentSourceError.changedWhileReading }
@@ -69,21 +78,29 @@ package struct FileSharing: Sendable {
             files: UInt32(source.fileCount ?? 1),
             metadata: recipients.isEmpty ? metadata : recipients.sorted().flatMap(\.bytes)
         )
-        return try await publish(entry, source, tree, on: node)
+        return Draft(entry: entry, tree: tree, source: source)
     }
 
-    private func publish(
-        _ entry: JournalEntry,
-        _ source: FileSource,
-        _ tree: ContentTree,
+    /// Offers all drafts or none, and serves their sources from where they are.
+    package func offer(_ drafts: [Draft]) async throws(JournalError) -> [Attachment] {
+        try await offer(drafts, on: node)
+    }
+
+    private func offer(
+        _ drafts: [Draft],
         on node: isolated Node
-    ) async throws(JournalError) -> Attachment {
-        (node.contents.external[entry.root], node.contents.errors[entry.root]) = (source, nil)
-        node.handle(.attachment(.pin(entry.root, tree)))
-        defer { node.handle(.attachment(.unpin(entry.root))) }
-        var entry: JournalEntry = entry
-        entry.id = node.secrets.identifier()
-        return try await operations.submit(entry, on: node)
+    ) async throws(JournalError) -> [Attachment] {
+        var entries: [JournalEntry] = []
+        for draft in drafts {
+            var entry: JournalEntry = draft.entry
+            entry.id = node.secrets.identifier()
+            entries.append(entry)
+            node.contents.external[entry.root] = draft.source
+            node.contents.errors[entry.root] = nil
+            node.handle(.attachment(.pin(entry.root, draft.tree)))
+        }
+        defer { for entry in entries { node.handle(.attachment(.unpin(entry.root))) } }
+        return try await operations.submit(entries, on: node)
     }
 
     /// Makes the offers again that ended with their session while this node was stopped.
@@ -102,9 +119,9 @@ package struct FileSharing: Sendable {
         await node.withHub(of: session.key) { _, node in node.formerOffers.take()?.discard() }
     }
 
-    /// Removes an offer, and waits long enough for the next removal to be within the leader's limit.
-    package func withdraw(_ attachment: Attachment) async throws(JournalError) {
-        try await operations.submitRemoval(of: attachment.id, on: node)
+    /// Removes offers, and waits long enough for the next removal to be within the leader's limit.
+    package func withdraw(_ attachments: [Attachment]) async throws(JournalError) {
+        try await operations.submitRemoval(of: attachments.map(\.id), on: node)
         await node.sleep(for: .seconds(1) / CommandType.removalPace.perSecond)
     }
 
@@ -167,10 +184,11 @@ package struct FileSharing: Sendable {
             )
     }
 
-    /// Whether this node has all of an attachment, or its sender is present.
+    /// Whether this node or a connected one has all of an attachment, or its sender is present.
     package func isAvailable(_ attachment: Attachment) async -> Bool {
         await node.withHub(of: session.key) { _, node in
             node.engine.attachments.holding(attachment.content) == .all
+                || node.engine.attachments.holderCount(of: attachment.content) > 0
                 || node.participants(of: session.key).contains {
                     $0.node == attachment.sender && $0.isPresent
                 }
@@ -196,19 +214,47 @@ package struct FileSharing: Sendable {
         }
     }
 
-    /// Begins to fetch an attachment on demand, into a cache of at most `capacity` bytes.
-    package func stream(_ attachment: Attachment, capacity: Int) async throws -> ContentStream {
+    /// Begins to fetch an attachment on demand, up to `readAhead` bytes beyond the read position.
+    ///
+    /// Streams of the same bytes share the cache of the first, which has at most `capacity` bytes.
+    package func stream(
+        _ attachment: Attachment,
+        capacity: Int,
+        readAhead: Int,
+        isInMemory: Bool = false
+    ) async throws -> ContentStream {
         let cache: StreamCache = try StreamCache(
             shape: shape(attachment),
             capacity: capacity / ContentLimits.chunkBytes,
-            in: node.configuration.places.contents
+            in: isInMemory ? "" : node.configuration.places.contents
         )
-        await fetch(attachment, into: cache, .streaming(from: 0, reader: node.id), on: node)
-        return ContentStream(attachment: attachment, cache: cache, node: node)
+        let chunks: Int = readAhead / ContentLimits.chunkBytes
+        return await stream(attachment, into: cache, readAhead: chunks, on: node)
+    }
+
+    private func stream(
+        _ attachment: Attachment,
+        into cache: StreamCache,
+        readAhead: Int,
+        on node: isolated Node
+    ) -> ContentStream {
+        let content: ContentID = attachment.content
+        var storage: (any ChunkStorage)? = node.contents.external[content]
+        if !(storage is StreamCache || storage is FileSource) {
+            fetch(attachment, into: cache, .streaming(0..<readAhead, reader: node.id), on: node)
+            (storage, node.contents.streamCounts[content]) = (cache, nil)
+        }
+        if storage is StreamCache { node.contents.streamCounts[content, default: 0] += 1 }
+        return ContentStream(
+            attachment: attachment,
+            storage: storage ?? cache,
+            readAhead: readAhead,
+            node: node
+        )
     }
 
     /// Stops fetching and serving an attachment.
-    package func release(_ attachment: Attachment) async {
+    private func release(_ attachment: Attachment) async {
         await node.handle(.attachment(.storageFailed(attachment.content)))
     }
 
@@ -247,32 +293,6 @@ package struct FileSharing: Sendable {
     ) async -> Bool {
         guard let tree = node.engine.attachments.tree(of: attachment.content) else { return false }
         return await file.verifiedChunks(of: tree).count == tree.shape.chunks
-    }
-}
-
-/// An attachment that is fetched as it is read.
-package struct ContentStream: Sendable {
-    package let attachment: Attachment
-    let cache: StreamCache
-    let node: Node
-
-    /// Returns the bytes from `offset` to the end of their chunk, or `nil` if they have not arrived.
-    ///
-    /// Either way, the chunks from there on are fetched next.
-    package func read(at offset: UInt64) throws(FileError) -> ArraySlice<UInt8>? {
-        let (chunk, start) = Int(offset).quotientAndRemainder(dividingBy: ContentLimits.chunkBytes)
-        let bytes: [UInt8]? = try cache.read(chunk: chunk)
-        if bytes == nil || chunk % 8 == 0 {
-            Task(executorPreference: node.loop) { await fetch(from: chunk, on: node) }
-        }
-        return bytes?[start...]
-    }
-
-    private func fetch(from chunk: Int, on node: isolated Node) {
-        guard node.contents.external[attachment.content] as? StreamCache === cache else { return }
-        node.handle(
-            .attachment(.fetch(attachment.content, .streaming(from: chunk, reader: node.id)))
-        )
     }
 }
 

@@ -69,34 +69,39 @@ struct JournalOperations: Sendable {
         _ entry: JournalEntry,
         on node: isolated Node
     ) async throws(JournalError) -> Attachment {
+        try await submit([entry], on: node)[0]
+    }
+
+    /// Adds up to `SessionLimits.journalBatch` entries with one command.
+    func submit(
+        _ entries: [JournalEntry],
+        on node: isolated Node
+    ) async throws(JournalError) -> [Attachment] {
         try await awaitRateLimit(on: node)
         do {
             _ = try await node.submit(
-                .addAttachment(entry),
+                entries.count == 1 ? .addAttachment(entries[0]) : .addAttachments(entries),
                 session: session,
                 cancellation: .ignored
             )
         } catch {
-            throw JournalError(error, size: entry.size)
+            throw JournalError(error, size: entries.map(\.size).max() ?? 0)
         }
-        return Attachment(
-            JournalRecord(entry: entry, author: try requireParticipant(on: node), node: node.id),
-            of: session.id
-        )
+        let author: ParticipantID = try requireParticipant(on: node)
+        return entries.map {
+            Attachment(JournalRecord(entry: $0, author: author, node: node.id), of: session.id)
+        }
     }
 
     func remove(_ attachment: AttachmentID, on node: isolated Node) async throws(JournalError) {
         try await awaitRateLimit(on: node)
-        try await submitRemoval(of: attachment, on: node)
+        try await submitRemoval(of: [attachment], on: node)
     }
 
-    func submitRemoval(
-        of attachment: AttachmentID,
-        on node: isolated Node
-    ) async throws(JournalError) {
+    func submitRemoval(of ids: [AttachmentID], on node: isolated Node) async throws(JournalError) {
         do {
             _ = try await node.submit(
-                .removeAttachment(attachment),
+                ids.count == 1 ? .removeAttachment(ids[0]) : .removeAttachments(ids),
                 session: session,
                 cancellation: .ignored
             )

@@ -358,7 +358,7 @@ let commandTable: [CommandSpecification] = [
             "The node serves the files from where they are, and receivers serve each other. The "
                 + "command waits until every member has received or declined them; after Ctrl-C, they stay "
                 + "on offer. It exits with 1 if a transfer fails, and with 4 if a recipient is unreachable. "
-                + "'-' sends the standard input."
+                + "'-' or /dev/stdin sends the standard input."
         ],
         examples: [
             "huddle send photos/ notes.txt", "huddle send film.mkv --to bob",
@@ -491,7 +491,7 @@ let commandTable: [CommandSpecification] = [
             "TEXT combines these settings, separated by spaces: loss 5%, loss_burst 3, "
                 + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
                 + "10Mbit/s, trace FILE, queue 25pkt, police 10Mbit/s burst 60kB, outage 5ms every 100ms, "
-                + "mtu 1280B, down. The syntax of tc-netem also works.",
+                + "slot 1ms 4ms, mtu 1280B, down. The syntax of tc-netem also works.",
             "Conditions affect outgoing packets only, and a cut affects both directions, unless "
                 + "--direction is given. Cuts apply first, and otherwise the newest rule that "
                 + "matches a packet. 'list' shows each rule's number, and its requested and "

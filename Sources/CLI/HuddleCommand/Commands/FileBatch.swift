@@ -58,7 +58,8 @@ struct FileBatch {
             }
             let label: String = files.count == 1 ? files[0].name : "\(files.count) items"
             meter.show(label, done: done, of: files.reduce(0) { $0 + $1.bytes }, note: note)
-            _ = try client.nextEvent(within: .milliseconds(100))
+            // A request costs the node little unless it lists many files.
+            _ = try client.nextEvent(within: .milliseconds(open.count < 10 ? 25 : 100))
         }
     }
 }

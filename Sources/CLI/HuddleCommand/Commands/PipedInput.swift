@@ -5,19 +5,28 @@ import HuddleControl
 import MeshContent
 import MeshStore
 
-/// A copy of standard input, which the node serves and deletes when its offer ends.
+/// A copy of standard input or another pipe, which the node serves and deletes when its offer ends.
 struct PipedInput {
     let path: FilePath
 
+    /// Returns the open descriptor that an operand stands for, such as `-`, `/dev/stdin` or `/dev/fd/63`.
+    static func descriptor(named operand: String) -> Int32? {
+        if operand == "-" || operand == "/dev/stdin" { return 0 }
+        guard let digits = operand.wholeMatch(of: /\/(?:dev|proc\/self)\/fd\/([0-9]+)/)?.1,
+            let number = Int32(digits), fcntl(number, F_GETFD) == 0
+        else { return nil }
+        return number
+    }
+
     /// Reads to the end of the input.
-    init(named name: String) throws(Failure) {
+    init(from descriptor: Int32, named name: String) throws(Failure) {
         guard (1...255).contains(name.utf8.count), !name.contains("/"), name != ".", name != ".."
         else { throw .usage("--name takes a file name without a folder", command: "send") }
         let parent: String = try ControlSocketPath.places().outgoing.description
         makeDirectories(parent)
         path = FilePath(try makeTemporaryDirectory(in: parent, prefix: "pipe-")) / FilePath(name)
         do {
-            try copy()
+            try copy(from: descriptor)
         } catch {
             discard()
             throw error as? Failure
@@ -27,16 +36,16 @@ struct PipedInput {
 
     func discard() { path.parent.remove() }
 
-    private func copy() throws {
+    private func copy(from descriptor: Int32) throws {
         try Data().write(to: URL(filePath: "\(path)"))
         let file: FileHandle = try FileHandle(forWritingTo: URL(filePath: "\(path)"))
         var size: UInt64 = 0
         while true {
-            let isReadable: Bool = waitReadable([0], within: .milliseconds(100))[0]
+            let isReadable: Bool = waitReadable([descriptor], within: .milliseconds(100))[0]
             // Ctrl-C also stops the writer, and the end of its output must not pass for a whole file.
             try Signals.check()
             guard isReadable else { continue }
-            guard let bytes = readSome(0, limit: 65_536) else {
+            guard let bytes = readSome(descriptor, limit: 65_536) else {
                 throw Failure("file", "cannot read the input: \(systemMessage(errno))", exit: 2)
             }
             if bytes.isEmpty { return try file.close() }

@@ -5,30 +5,49 @@ import MeshStore
 
 /// `huddle send`: offers files through the running node, and waits until the others have them.
 enum SendCommand {
+    private enum Source: Equatable {
+        case path(FilePath)
+        /// An open file of this process, which the node cannot open by its path.
+        case descriptor(Int32)
+
+        var path: FilePath? { if case .path(let path) = self { path } else { nil } }
+    }
+
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let paths: [FilePath?] = try sources(invocation)
+        let sources: [Source] = try sources(invocation)
         let client: ControlClient = try invocation.connect()
         var batch: FileBatch = FileBatch(client) { file in
             !file.recipients.contains { file.state != .failed && $0.isReachable && $0.state.isOpen }
         }
         var code: Int32 = ExitCode.success
-        for path in paths {
-            let input: PipedInput? =
-                path == nil ? try PipedInput(named: invocation.value("--name") ?? "stdin") : nil
-            guard let path = path ?? input?.path else { continue }
+        var rest: ArraySlice<Source> = sources[...]
+        while let source = rest.first {
+            var input: PipedInput?
+            if case .descriptor(let number) = source {
+                let name: String =
+                    invocation.value("--name") ?? (number == 0 ? "stdin" : "\(number)")
+                input = try PipedInput(from: number, named: name)
+            }
+            let paths: [FilePath] =
+                input.map { [$0.path] }
+                ?? rest.prefix(FileSharing.batchLimit).prefix { $0.path != nil }.compactMap(\.path)
             do {
-                let file: FileInfo = try offer(path, invocation, client, after: &batch)
-                if !introduce(file, isQuiet: invocation.wantsJSON) { code = max(code, 1) }
-                try batch.add(file)
+                let files: [FileInfo] = try offer(paths, invocation, client, after: &batch)
+                rest = rest.dropFirst(files.count)
+                for file in files {
+                    if !introduce(file, isQuiet: invocation.wantsJSON) { code = max(code, 1) }
+                    try batch.add(file)
+                }
             } catch {
                 input?.discard()
                 // One file that cannot be read does not keep the others from being sent.
-                guard paths.count > 1, error.code == "file", error.details == nil else {
+                guard sources.count > 1, error.code == "file", error.details == nil else {
                     throw error
                 }
                 Terminal.log("huddle: \(error.message.printable)")
                 code = max(code, error.exit)
+                rest = rest.dropFirst()
             }
         }
         let waits: Bool = !invocation.has("--no-wait")
@@ -40,36 +59,37 @@ enum SendCommand {
         return files.map { report($0, isQuiet: invocation.wantsJSON) }.reduce(code, max)
     }
 
-    /// The paths to send, all of which exist; `nil` stands for standard input.
-    private static func sources(_ invocation: Invocation) throws(Failure) -> [FilePath?] {
-        let pipes: Int = invocation.operands.count { $0 == "-" }
-        guard pipes <= 1 else { throw .usage("'-' can be given only once", command: "send") }
-        guard pipes == 1 || !invocation.has("--name") else {
-            throw .usage("--name applies only to '-', the standard input", command: "send")
+    /// Returns what to send, all of which exists.
+    private static func sources(_ invocation: Invocation) throws(Failure) -> [Source] {
+        let sources: [Source] = zip(invocation.operands, FilePath.arguments(invocation.operands))
+            .map { PipedInput.descriptor(named: $0).map(Source.descriptor) ?? .path($1) }
+        guard sources.count(where: { $0 == .descriptor(0) }) <= 1 else {
+            throw .usage("'-' can be given only once", command: "send")
         }
-        let paths: [FilePath?] = zip(invocation.operands, FilePath.arguments(invocation.operands))
-            .map { $0 == "-" ? nil : $1 }
-        for case let path? in paths {
+        guard sources.count(where: { $0.path == nil }) == 1 || !invocation.has("--name") else {
+            throw .usage("--name applies only to one pipe, such as '-'", command: "send")
+        }
+        for path in sources.compactMap(\.path) {
             do { _ = try path.resolved() } catch {
                 throw Failure("file", "\(path): \(systemMessage(error.code))", exit: ExitCode.usage)
             }
         }
-        return paths
+        return sources
     }
 
-    /// Offers a file; at the limit of offers, it waits while earlier ones can still finish.
+    /// Offers one or more leading paths; at the limit of offers, it waits while earlier ones can still finish.
     private static func offer(
-        _ path: FilePath,
+        _ paths: [FilePath],
         _ invocation: Invocation,
         _ client: ControlClient,
         after batch: inout FileBatch
-    ) throws(Failure) -> FileInfo {
+    ) throws(Failure) -> [FileInfo] {
         var meter: TransferMeter = TransferMeter()
         defer { meter.clear() }
         var idleRounds: Int = 0
         while true {
             do {
-                return try offer(path, to: invocation.all("--to"), client, &meter)
+                return try offer(paths, to: invocation.all("--to"), client, &meter)
             } catch {
                 guard error.details?["offerLimit"] != .none else { throw error }
                 _ = try batch.refresh()
@@ -90,19 +110,24 @@ enum SendCommand {
     }
 
     private static func offer(
-        _ path: FilePath,
+        _ paths: [FilePath],
         to names: [String],
         _ client: ControlClient,
         _ meter: inout TransferMeter
-    ) throws(Failure) -> FileInfo {
+    ) throws(Failure) -> [FileInfo] {
+        let path: FilePath = paths[0]
         let request: ControlClient.Pending = try client.send(
-            .sendFile(path: path.percentEncoded, to: names)
+            .sendFile(
+                path: path.percentEncoded,
+                more: paths.dropFirst().map(\.percentEncoded),
+                to: names
+            )
         )
         while true {
             do {
-                return try client.answer(to: request, within: .milliseconds(200)).decode(
-                    FileReply.self
-                ).file
+                let reply: FileReply = try client.answer(to: request, within: .milliseconds(200))
+                    .decode()
+                return [reply.file] + (reply.more ?? [])
             } catch {
                 guard error.code == "timeOut" else { throw error }
             }

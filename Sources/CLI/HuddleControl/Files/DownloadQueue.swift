@@ -10,6 +10,9 @@ struct DownloadQueue {
     private var queued: [Offer] = []
     private var running: [String: (content: ContentID, progress: TransferProgress?)] = [:]
 
+    /// The number of running downloads that do not wait for a holder.
+    var activeCount: Int { running.values.count { $0.progress?.phase != .blocked } }
+
     func progress(of offer: Offer) -> TransferProgress? { running[offer.key]?.progress }
 
     mutating func add(_ offer: Offer) {
@@ -21,7 +24,7 @@ struct DownloadQueue {
     /// Returns a download to start; two of one content take turns.
     mutating func next() -> Offer? {
         guard !queued.isEmpty, running.count < Self.openLimit,
-            running.values.count(where: { $0.progress?.phase != .blocked }) < Self.activeLimit
+            activeCount < Self.activeLimit
         else { return nil }
         let busy: Set<ContentID> = Set(running.values.map(\.content))
         guard let index = queued.firstIndex(where: { !busy.contains($0.attachment.content) })

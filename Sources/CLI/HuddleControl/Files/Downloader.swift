@@ -17,6 +17,9 @@ final class Downloader {
         (self.records, self.log) = (records, log)
     }
 
+    /// Whether a download runs that has a holder.
+    var isBusy: Bool { queue.activeCount > 0 }
+
     func didJoin(_ sharing: FileSharing) { self.sharing = sharing }
 
     /// Stops all downloads and keeps their records, because their session has ended.

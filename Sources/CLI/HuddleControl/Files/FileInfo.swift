@@ -94,6 +94,8 @@ package struct OfferSummary: Codable, Sendable {
 /// The response to a request about one file.
 package struct FileReply: Codable, Sendable {
     package let file: FileInfo
+    /// The offers that `files.send` has made of the leading paths of its `more`.
+    package var more: [FileInfo]?
 }
 
 /// The response to `files.list`.

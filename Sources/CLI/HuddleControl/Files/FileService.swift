@@ -54,49 +54,75 @@ actor FileService {
     /// The offers that await a decision, if there are any.
     func waitingOffers() async -> Status.Offers? { await tracker.waitingOffers() }
 
-    func send(_ path: FilePath, to recipients: [NodeID], guest: String?) async throws -> FileInfo {
+    /// Offers the first of `paths` or throws why not; as many of the next ones as fit go with it.
+    func send(
+        _ paths: [FilePath],
+        to recipients: [NodeID],
+        guest: String?
+    ) async throws -> [FileInfo] {
         guard recipients.count <= FileSharing.recipientLimit else {
             throw ControlFailure.request(
                 "a file has at most \(FileSharing.recipientLimit) recipients"
             )
         }
         let sharing: FileSharing = try await tracker.sharing(on: self)
-        let made: (offer: Offer, source: FileSource, path: FilePath)
+        let (batch, offers): ([OfferMaker.Prepared], [Offer])
         do {
-            try await awaitQuota()
-            made = try await maker.offer(path, to: recipients, guest: guest, in: sharing)
+            let count: Int = min(try await awaitQuota(), FileSharing.batchLimit)
+            let leading: [FilePath] = Array(paths.prefix(count))
+            batch = try await maker.prepare(leading, to: recipients, guest: guest, in: sharing)
+            offers = try await offer(batch.map(\.draft), in: sharing).map(Offer.init)
         } catch {
-            throw OfferMaker.failure(error, sending: path)
+            throw OfferMaker.failure(error, sending: paths[0])
         }
-        var record: TransferRecords.Record = records.makeComplete(made.path, made.source)
-        if path.parent.parent == node.configuration.places.outgoing {
-            record.part = path.parent.percentEncoded
+        for (index, offer) in offers.enumerated() {
+            let (draft, path): OfferMaker.Prepared = batch[index]
+            var record: TransferRecords.Record = records.makeComplete(path, draft.source)
+            if paths[index].parent.parent == node.configuration.places.outgoing {
+                record.part = paths[index].parent.percentEncoded
+            }
+            records.set(record, for: offer)
         }
-        records.set(record, for: made.offer)
         flush()
         // The members join the session of the room's first file by themselves.
         while SystemClock.now() < tracker.joinDeadline, await isAwaitingMembers(sharing.session) {
             try await Task.sleep(for: .milliseconds(20))
         }
-        var info: FileInfo = await describe(made.offer)
-        info.skipped = made.source.skipped.map(\.description)
-        if !made.source.unreadable.isEmpty {
-            info.unreadable = made.source.unreadable.map(\.description)
+        let people: RecipientList = await tracker.recipientList()
+        return zip(offers, batch.map(\.draft.source)).map { offer, source in
+            var info: FileInfo = tracker.describe(offer, people)
+            info.skipped = source.skipped.map(\.description)
+            if !source.unreadable.isEmpty { info.unreadable = source.unreadable.map(\.description) }
+            return info
         }
-        return info
     }
 
-    /// Waits while a finished offer is about to make room, and fails before a file is hashed in vain.
-    private func awaitQuota() async throws {
+    /// Offers only the first draft if the room has no space for all.
+    private func offer(
+        _ drafts: [FileSharing.Draft],
+        in sharing: FileSharing
+    ) async throws -> [Attachment] {
+        do {
+            return try await sharing.offer(drafts)
+        } catch .quotaExceeded where drafts.count > 1 {
+            return try await sharing.offer([drafts[0]])
+        }
+    }
+
+    /// Returns how many offers this node may still make, and waits while a finished one is about to make room.
+    ///
+    /// At the limit, it fails before a file is hashed in vain.
+    private func awaitQuota() async throws -> Int {
         let (limit, deadline): (Int, Instant) = (
             FileSharing.offerLimit.own, SystemClock.now() + .seconds(5)
         )
         while tracker.ownOffers.count >= limit {
-            guard SystemClock.now() < deadline, await tracker.expendableOffer() != nil else {
+            guard SystemClock.now() < deadline, await !tracker.expendableOffers().isEmpty else {
                 throw JournalError.quotaExceeded(used: limit, limit: limit)
             }
             try await Task.sleep(for: .milliseconds(50))
         }
+        return limit - tracker.ownOffers.count
     }
 
     private func isAwaitingMembers(_ session: Session) async -> Bool {
@@ -115,6 +141,10 @@ actor FileService {
             tracker.describe($0, people)
         }
         return FileList(files: tracker.offers.outcomes(of: ids ?? []) + files, hashing: hashing)
+    }
+
+    func offer(_ text: String) async throws -> (Attachment, FileSharing) {
+        (try tracker.offers.find(text).attachment, try await tracker.sharing(on: self))
     }
 
     func accept(_ text: String, into folder: FilePath?) async throws -> FileInfo {

@@ -3,18 +3,45 @@ import MeshContent
 import MeshStore
 import MeshWire
 
-/// Lists and hashes what a user sends, and puts it on offer.
+/// Lists and hashes what a user sends.
 actor OfferMaker {
+    /// A hashed source, and its path without links.
+    typealias Prepared = (draft: FileSharing.Draft, path: FilePath)
+
+    /// The most bytes whose hashing may delay the offer of a batch's first file.
+    private static let batchBytes: UInt64 = 32 << 20
+
     /// The sources that are being read, by their percent-encoded paths.
     private(set) var hashing: [String: FileList.Hashing] = [:]
 
-    /// Returns the offer, the source, and the source's path without links.
-    func offer(
+    /// Prepares the first path, and as many of the next ones as are small files that can be read.
+    func prepare(
+        _ paths: [FilePath],
+        to recipients: [NodeID],
+        guest: String?,
+        in sharing: FileSharing
+    ) async throws -> [Prepared] {
+        var batch: [Prepared] = [
+            try await prepare(paths[0], to: recipients, guest: guest, in: sharing)
+        ]
+        var bytes: UInt64 = 0
+        for path in paths.dropFirst() {
+            guard case .file(let size, _)? = try? path.resolved().kind(),
+                size <= Self.batchBytes - bytes,
+                let next = try? await prepare(path, to: recipients, guest: guest, in: sharing)
+            else { break }
+            batch.append(next)
+            bytes += size
+        }
+        return batch
+    }
+
+    private func prepare(
         _ path: FilePath,
         to recipients: [NodeID],
         guest: String?,
         in sharing: FileSharing
-    ) async throws -> (offer: Offer, source: FileSource, path: FilePath) {
+    ) async throws -> Prepared {
         let key: String = path.percentEncoded
         defer { hashing[key] = nil }
         let real: FilePath = try path.resolved()
@@ -28,7 +55,7 @@ actor OfferMaker {
         let source: FileSource = try await Self.list(real)
         hashing[key] = FileList.Hashing(bytes: source.shape.size, bytesDone: 0)
         let name: FilePath = path.name.bytes.allSatisfy { $0 == 0x2e } ? real.name : path.name
-        let file: Attachment = try await sharing.offer(
+        let draft: FileSharing.Draft = try await sharing.prepare(
             source,
             name: "\(name)",
             metadata: Array(SafeText.clean(guest ?? "", toBytes: GuestList.nameBytes).utf8),
@@ -36,7 +63,7 @@ actor OfferMaker {
         ) { done in
             Task { await self.noteHashed(done, of: key) }
         }
-        return (Offer(file), source, real)
+        return (draft, real)
     }
 
     /// Explains why a file was not sent.

@@ -14,13 +14,15 @@ struct OfferQuota {
 
     var needsRoom: Bool { !crowded.isEmpty }
 
-    /// Returns the oldest finished offer; close to a limit, absent members are not waited for.
-    func expendable(isFinished: (Offer, _ ignoringAbsent: Bool) -> Bool) -> Offer? {
+    /// Returns the oldest finished offers in excess; close to a limit, absent members are not waited for.
+    func expendable(isFinished: (Offer, _ ignoringAbsent: Bool) -> Bool) -> [Offer] {
         for (offers, limit) in crowded {
-            if let offer = offers.first(where: { isFinished($0, false) }) { return offer }
-            guard offers.count >= limit * 15 / 16 else { continue }
-            if let offer = offers.first(where: { isFinished($0, true) }) { return offer }
+            for (kept, ignoringAbsent) in [(limit * 3 / 4, false), (limit * 15 / 16 - 1, true)]
+            where offers.count > kept {
+                let finished: [Offer] = offers.filter { isFinished($0, ignoringAbsent) }
+                if !finished.isEmpty { return Array(finished.prefix(offers.count - kept)) }
+            }
         }
-        return nil
+        return []
     }
 }

@@ -186,8 +186,7 @@ final class OfferTracker {
 
     /// Tells the senders how far this node is, and notices sources that have changed.
     private func report(_ sharing: FileSharing, on owner: isolated any Actor) async {
-        while (try? await Task.sleep(for: .milliseconds(offers.current.isEmpty ? 250 : 100))) != nil
-        {
+        while await pauseReports(on: owner) {
             downloader.startQueued(on: owner)
             records.flush()
             for (offer, error) in await seeder(sharing).failures(among: { ownOffers }) {
@@ -214,24 +213,35 @@ final class OfferTracker {
         }
     }
 
+    /// Waits for the next report, which a finished download brings forward; returns `false` if cancelled.
+    private func pauseReports(on owner: isolated any Actor) async -> Bool {
+        if downloader.isBusy {
+            for _ in 0..<10 where downloader.isBusy {
+                try? await Task.sleep(for: .milliseconds(10))
+            }
+        } else {
+            try? await Task.sleep(for: .milliseconds(offers.current.isEmpty ? 250 : 100))
+        }
+        return !Task.isCancelled
+    }
+
     /// Withdraws the offers of removed members, and old finished ones once three quarters of a limit are used.
     private func prune(_ sharing: FileSharing, on owner: isolated any Actor) async {
         while !Task.isCancelled {
-            if let offer = await expendableOffer(),
-                (try? await sharing.withdraw(offer.attachment)) != nil
-            {
-                continue
-            }
+            let batch: [Attachment] = await expendableOffers().prefix(FileSharing.batchLimit)
+                .map(\.attachment)
+            if !batch.isEmpty, (try? await sharing.withdraw(batch)) != nil { continue }
             try? await Task.sleep(for: .milliseconds(250))
         }
     }
 
-    /// Returns the offer that is withdrawn next, if any.
-    func expendableOffer() async -> Offer? {
+    /// Returns the offers that are withdrawn next.
+    func expendableOffers() async -> [Offer] {
         let revoked: Set<NodeID> = await node.revokedKeys
-        if let offer = offers.current.first(where: { revoked.contains($0.sender) }) { return offer }
+        let orphans: [Offer] = offers.current.filter { revoked.contains($0.sender) }
+        guard orphans.isEmpty else { return orphans }
         let quota: OfferQuota = OfferQuota(offers.current, of: node.id)
-        guard quota.needsRoom else { return nil }
+        guard quota.needsRoom else { return [] }
         let people: RecipientList = await recipientList()
         return quota.expendable { isFinished($0, people, ignoringAbsent: $1) }
     }
@@ -280,7 +290,7 @@ final class OfferTracker {
             if reports.entries(for: offer).values.contains(where: { $0.state == .complete }) {
                 return
             }
-            try? await joined?.withdraw(offer.attachment)
+            try? await joined?.withdraw([offer.attachment])
         }
     }
 

@@ -15,6 +15,7 @@ package final class SharedFilms {
     private static let filmType: String = "application/x-huddle-film"
     private static let subtitleType: String = "application/x-huddle-subtitle"
     private static let cacheBytes: Int = 512 << 20
+    private static let readAhead: Int = 8 << 20
     private static let subtitleBytes: Int = 16 << 20
     private static let subtitleLimit: Int = 16
 
@@ -22,6 +23,7 @@ package final class SharedFilms {
 
     private var offered: [Attachment] = []
     private var streamed: [Attachment] = []
+    private var streams: [ContentStream] = []
 
     private var wasAvailable: Bool = true
 
@@ -49,16 +51,15 @@ package final class SharedFilms {
                 let source: FileSource = try FileSource(path.resolved())
                 guard source.fileCount == nil else { continue }
                 let type: String = path == film ? Self.filmType : Self.subtitleType
-                offered.append(
-                    try await sharing.offer(
-                        source,
-                        name: "\(path.name)",
-                        type: type,
-                        metadata: item.bytes
-                    ) {
-                        progress($0, source.shape.size)
-                    }
-                )
+                let draft: FileSharing.Draft = try await sharing.prepare(
+                    source,
+                    name: "\(path.name)",
+                    type: type,
+                    metadata: item.bytes
+                ) {
+                    progress($0, source.shape.size)
+                }
+                offered += try await sharing.offer([draft])
             } catch {
                 throw Failure("file", "cannot share \(path.name): \(error)")
             }
@@ -75,18 +76,27 @@ package final class SharedFilms {
 
     /// Streams a film in place of the previous one; returns it, followed by its subtitles.
     package func stream(_ film: Attachment) async throws -> [ContentStream] {
-        for old in exchange(&streamed, with: []) { await sharing.release(old) }
+        await closeStreams()
         var contents: Set<ContentID> = [film.content]
         let subtitles: [Attachment] = await attachments.filter {
             $0.type == Self.subtitleType && ($0.sender, $0.metadata) == (film.sender, film.metadata)
                 && $0.size <= Self.subtitleBytes && contents.insert($0.content).inserted
         }
         streamed = [film] + subtitles.prefix(Self.subtitleLimit)
-        var streams: [ContentStream] = []
+        var opened: [ContentStream] = []
+        defer { streams += opened }
         for file in streamed {
-            streams.append(try await sharing.stream(file, capacity: Self.cacheBytes))
+            opened.append(
+                try await sharing.stream(file, capacity: Self.cacheBytes, readAhead: Self.readAhead)
+            )
         }
-        return streams
+        return opened
+    }
+
+    /// Stops streaming, and frees the caches.
+    func closeStreams() async {
+        streamed = []
+        for stream in exchange(&streams, with: []) { await stream.close() }
     }
 
     /// Describes each file that can no longer be served, fetched or cached, once.

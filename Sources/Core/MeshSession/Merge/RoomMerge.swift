@@ -511,7 +511,7 @@ struct RoomMerge {
     private func outcome(of command: RoomCommand, in session: SessionID) -> MergeOutcome {
         switch command {
         case .setProfile, .join, .leave, .remove, .requestState, .acknowledgeConflict,
-            .removeAttachment, .refuseMove:
+            .removeAttachment, .removeAttachments, .refuseMove:
             return .applied
         case .playback:
             // The winner's timelines stay; whoever plays something else says so again.
@@ -527,6 +527,11 @@ struct RoomMerge {
                 || patch.started.contains { $0.attachment(entry.id) != nil }
                 || patch.sessions.contains { $0.added.contains { $0.entry.id == entry.id } }
             return isThere ? .applied : .conflict
+        case .addAttachments(let entries):
+            let outcomes: [MergeOutcome] = entries.map {
+                outcome(of: .addAttachment($0), in: session)
+            }
+            return [.conflict, .applied].first(where: outcomes.contains) ?? .superseded
         case .startSession:
             let isDropped = patch.conflicts.contains {
                 $0.session == session && $0.subject == .session

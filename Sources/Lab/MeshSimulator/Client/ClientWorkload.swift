@@ -96,7 +96,11 @@ struct ClientWorkload {
         if !session.journal.isEmpty, draw.happens(0.8) {
             let entry: JournalEntry = draw.pick(session.journal).entry
             if draw.happens(0.1) {
-                calls.submit(.removeAttachment(entry.id), in: session.id)
+                let both: [AttachmentID] = [entry.id, draw.pick(session.journal).entry.id]
+                calls.submit(
+                    draw.happens(0.5) ? .removeAttachment(entry.id) : .removeAttachments(both),
+                    in: session.id
+                )
                 return "remove an attachment"
             }
             calls.start(.load(entry.root)) { .attachment(.load($0, entry.root)) }
@@ -113,7 +117,12 @@ struct ClientWorkload {
             size: UInt64(size),
             root: content
         )
-        calls.submit(.addAttachment(entry), in: session.id)
+        var copy: JournalEntry = entry
+        copy.id = AttachmentID(words: (2, number))
+        calls.submit(
+            draw.happens(0.7) ? .addAttachment(entry) : .addAttachments([entry, copy]),
+            in: session.id
+        )
         return "add an attachment of \(size) bytes"
     }
 

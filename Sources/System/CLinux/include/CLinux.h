@@ -253,6 +253,8 @@ int64_t linux_free_bytes(const char *path);
 int linux_truncate(int fd, int64_t byte_count);
 int linux_rewind(int fd);
 int linux_sync(int fd);
+/// Starts to write a file's changed pages to the disk, without waiting for that.
+int linux_start_writeback(int fd);
 /// Syncs the whole file system that holds the file.
 int linux_sync_all(int fd);
 /// Compares names so that numbers in them sort by value (strverscmp).
