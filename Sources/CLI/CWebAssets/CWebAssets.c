@@ -41,6 +41,9 @@ static const struct {
     {"convert.js", (const unsigned char[]){
 #embed "Page/convert.js" suffix(, 0)
     }},
+    {"gaps.js", (const unsigned char[]){
+#embed "Page/gaps.js" suffix(, 0)
+    }},
     {"subtitles.js", (const unsigned char[]){
 #embed "Page/subtitles.js" suffix(, 0)
     }},

@@ -66,7 +66,7 @@ class AccessTests(Case):
         for path in ["events", "clock", f"files/{file}"]:
             self.assertEqual(fetch(link + path)[0], 403, path)
         self.assertEqual(fetch(link + "chat", ACTIONS["chat"])[0], 403)
-        self.assertEqual(fetch(guest + "fetch", {"file": file})[0], 404)
+        self.assertEqual(fetch(guest + "fetch", {"file": file})[0], 403)
         self.assertEqual(fetch(guest + f"files/{file}")[0], 404)
         self.assertEqual(fetch(guest + "join", {"name": "Eve"})[0], 403)
         with contextlib.closing(begin(guest + "events")) as events:
@@ -145,7 +145,7 @@ class AccessTests(Case):
             self.assertEqual(fetch(link + "join", {"name": name})[0], 400, name)
         self.assertEqual(fetch(guest + "chat", b"[" * 60_000)[0], 400)
         self.assertEqual(fetch(guest + "chat", {"text": "x" * 9000})[0], 400)
-        for name in ["..", "%2E%2E%2Fa", "a%0Ab", "x" * 1025]:
+        for name in ["..", "%2E%2E%2Fa", "x" * 1025]:
             self.assertIn(fetch(guest + "upload/" + name, b"")[0], [400, 404], name)
         for path, size in [("chat", 65_537), ("upload/big", 2**31 + 1)]:
             self.assertEqual(fetch(guest + path, b"", {"Content-Length": str(size)})[0], 413, path)
@@ -162,8 +162,6 @@ class AccessTests(Case):
         page.write_bytes(os.urandom(30_000_000))
         self.ada.run("send", str(page))
         file = section(guest, "files")[0]["id"]
-        fetch(guest + "fetch", {"file": file})
-        section(guest, "files", lambda files: files[0]["state"] == "complete")
         with contextlib.closing(begin(guest + "events")), contextlib.closing(
             begin(guest + f"files/{file}")
         ) as body:

@@ -127,6 +127,57 @@ class FilmTests(Case):
             guest.driver.find_element("xpath", f"//option[contains(., '{charset}')]").click()
             guest.wait(f"{CAPTION} == '{text} {charset}'")
 
+    def test_subtitle_files_show_what_mpv_shows(self):
+        events = "[Script Info]\nScriptType: v4.00+\n[Events]\nDialogue: 0,0:00:02.00,0:00:04.00,,,0,0,0,,"
+        files = {
+            "film.a.srt": ("[20][40]R&D,|at last\n[50][60]b\n[70][80]c\n", "R&D,\nat last"),
+            "film.b.ass": (events + "{\\p1}m 0 0 l 9 0{\\p0}Come\\Nin.{too formal?}\n", "Come\nin."),
+            "film.c.sub": ("{20}{40}One\n{50}{60}b\n{70}{80}c\n", "One"),
+            "film.d.vtt": ("WEBVTT\n\nNOTE no\n\n00:02.000 --> 00:04.000\n<v Al>{a} &lt;b\n", "{a} <b"),
+        }
+        for name, (text, _) in files.items():
+            (self.world.folder / name).write_text(text)
+        guest = self.share(self.world.film("film.mp4", seconds=9, rate="10"))[1]
+        guest.wait("document.querySelectorAll('#subtitles option').length == 5")
+        for name, (_, shown) in files.items():
+            guest.driver.find_element("xpath", f"//option[contains(., '{name}')]").click()
+            guest.wait(f"{CAPTION} == {shown!r}")
+            self.assertEqual(guest.evaluate("video.textTracks[0].cues[0].startTime"), 2, name)
+
+    def test_a_converted_film_plays_through_the_gaps_of_either_track(self):
+        picture, sound = "trim=end=80,select='not(between(t,3,29.99))'", "aselect='not(between(t,45,70))'"
+        options = ["-vf", picture, "-af", sound, "-fps_mode", "vfr"]
+        film = self.world.film("a.mkv", *options, "-force_key_frames", "30", "-c:a", "ac3", seconds=150)
+        host, guest = self.share(film)
+        guest.wait("video.readyState == 4")
+        host.say("play")
+        playing = "!video.paused && !video.seeking && video.readyState > 2"
+        sounding = f"Math.abs({PITCH} - 440) < 60"
+        for seek, start, end, sign in [
+            (None, 5, 25, sounding),
+            (28, 31, 44, f"video.videoWidth && {sounding}"),
+            (50, 51, 68, "video.videoWidth"),
+            (100, 101, 140, sounding),
+        ]:
+            if seek:
+                host.say(f"seek {seek}")
+            guest.wait(f"{playing} && video.currentTime > {start} && video.currentTime < {end} && {sign}")
+
+    def test_a_busy_host_says_so_and_catches_up(self):
+        tools = self.world.folder / "busy"
+        tools.mkdir()
+        (tools / "ffmpeg").write_text('#!/bin/sh\nsleep 7\nexec /usr/bin/ffmpeg "$@"\n')
+        (tools / "ffmpeg").chmod(0o700)
+        ada = User(self.world, "ada")
+        ada.environment["PATH"] = f"{tools}:/usr/bin:/bin"
+        host = ada.watch(self.world.film("a.mkv", "-c:a", "ac3"), "--share", "--web", "--guest-port", "0")
+        url = host.event("guestURL")["guestURL"]
+        host.say("play")
+        guest = Browser(self.world, url, "Bo")
+        guest.sees("film-status", "too busy")
+        guest.wait(f"Math.abs({PITCH} - 440) < 60 && !video.paused && video.readyState > 2")
+        until(lambda: not guest.text("film-status"), "the notice to go")
+
     def test_a_host_that_is_too_slow_says_so_and_plays_the_sound(self):
         tools = self.world.folder / "slow"
         tools.mkdir()

@@ -1,11 +1,13 @@
 """The page in Chromium: the owner's panels, chat and files."""
 
+import contextlib
 import json
 import os
 import re
+import urllib.parse
 import zipfile
 
-from harness import Browser, Case, User, fetch, join, section, until
+from harness import Browser, Case, User, begin, fetch, join, section, until
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -77,6 +79,9 @@ class RoomTests(Case):
         ada = User(self.world, "ada").up()
         (ada.home / "été/sub").mkdir(parents=True)
         (ada.home / "été/sub/ü.txt").write_text("0123456789")
+        (ada.home / "été" / ("long" * 60)).symlink_to("sub/ü.txt")
+        for name in ["caf\udce9.txt", "café.txt", "a\\b"]:
+            (ada.home / "été" / name).write_text(ascii(name))
         ada.run("send", "été", "été/sub/ü.txt", "--no-wait")
         link = ada.web().links["guestURL"]
         guest, url = Browser(self.world, link, "Bo"), join(link, "Cy")
@@ -84,10 +89,11 @@ class RoomTests(Case):
         guest.download("été.zip")
         with zipfile.ZipFile(guest.downloads / "été.zip") as archive:
             self.assertEqual(archive.read("été/sub/ü.txt"), b"0123456789")
+            self.assertEqual(archive.read("été/" + "long" * 60), "sub/ü.txt".encode())
+            for name, original in [("café (2).txt", "caf\udce9.txt"), ("café.txt",) * 2, ("a_b", "a\\b")]:
+                self.assertEqual(archive.read("été/" + name).decode(), ascii(original))
 
         file = section(url, "files", lambda files: len(files) == 2)[1]["id"]
-        fetch(url + "fetch", {"file": file})
-        section(url, "files", lambda files: files[1]["state"] == "complete")
         tag = fetch(url + f"files/{file}")[1]["ETag"]
         for headers, expected in [
             ({"Range": "bytes=2-3", "If-Range": tag}, (206, b"23")),
@@ -97,6 +103,31 @@ class RoomTests(Case):
             ({"Range": "bytes=10-"}, (416, b"")),
         ]:
             self.assertEqual(fetch(url + f"files/{file}", headers=headers)[::2], expected, headers)
+
+    def test_downloads_are_streamed_from_the_member_who_has_them(self):
+        ada = User(self.world, "ada").up()
+        bob, url = User(self.world, "bob").join(ada), join(ada.web().links["guestURL"], "Bo")
+        contents = [os.urandom(size) for size in [20_000_000] + [2_500_000] * 5 + [0]]
+        for number, content in enumerate(contents):
+            (bob.home / str(number)).write_bytes(content)
+        bob.run("send", *map(str, range(len(contents))), "--no-wait")
+        files = section(url, "files", lambda files: len(files) == len(contents))
+        # All are open at once, and the first one twice.
+        bodies = [begin(url + f"files/{file['id']}") for file in files + files[:1]]
+        for body, content in reversed(list(zip(bodies, contents + contents[:1]))):
+            with contextlib.closing(body):
+                self.assertTrue(body.read() == content)
+        self.assertLess(sum(path.stat().st_size for path in (ada.home / ".cache").rglob("*")), 1_000_000)
+
+    def test_a_phone_can_send_files_with_odd_names_from_its_first_screen(self):
+        ada = User(self.world, "ada").up()
+        guest = Browser(self.world, ada.web().links["guestURL"], "Bo")
+        metrics = {"width": 360, "height": 520, "deviceScaleFactor": 1, "mobile": True}
+        guest.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+        guest.wait("document.getElementById('choose').getBoundingClientRect().bottom < innerHeight - scrollY")
+        for name, saved in [("a\u202egpj.exe", "agpj.exe"), ("a\nb\x85", "a_b_")]:
+            reply = fetch(guest.driver.current_url + "upload/" + urllib.parse.quote(name), b"tea")
+            self.assertEqual(json.loads(reply[2])["name"], saved)
 
     def test_many_tabs_share_one_stream(self):
         ada = User(self.world, "ada").up()

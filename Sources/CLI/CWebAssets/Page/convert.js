@@ -1,10 +1,15 @@
 // Feeds a video element with the parts of a film that the host converts on request.
 import { request, sleep } from "./api.js";
+import { isBuffered } from "./sync.js";
 
 /** How many seconds are fetched ahead of the group. */
 const AHEAD = 12;
 /** A position further ahead of the fetched parts than this is reached by starting again. */
 const REACH = 5;
+/** The most seconds by which a new run begins ahead of the group, after the group has overtaken the last. */
+const LEAD_LIMIT = 30;
+/** After this many milliseconds without a part, the host is the cause of a stall. */
+const LATE = 3000;
 
 /** iPhones have only the managed variant. */
 export const Source = window.MediaSource || window.ManagedMediaSource;
@@ -31,30 +36,43 @@ class Feed {
     this.head = NaN;
     /** The path of the next part; empty after the end of the film. */
     this.next = "";
+    /** How far ahead of the group the run began. */
+    this.lead = 0;
+    /** Since when the host has had no part ready. */
+    this.waitingSince = NaN;
+  }
+
+  /** Whether the group is at a place that the host has not converted in time. */
+  isLate() {
+    const now = this.position();
+    return (this.lead > 0 && now < this.start) || (performance.now() - this.waitingSince > LATE && now >= this.head);
   }
 
   /** Whether reading on leads to the group's position. */
   isOnCourse() {
     const now = this.position();
-    const [time, { buffered }] = [now + this.plan.origin, this.buffer];
-    const isBuffered = [...Array(buffered.length).keys()]
-      .some((index) => buffered.start(index) - 1 < time && time < buffered.end(index) + 1);
-    const wasEvicted = !isBuffered && now > this.start + 1 && now < this.head - 2;
-    return Number.isNaN(now) || (now >= this.start - 0.1 && (now <= this.head + REACH || !this.next) && !wasEvicted);
+    const wasFetched = now > this.start + 1 && now < this.head - 2;
+    const wasEvicted = wasFetched && !isBuffered(this.buffer, now + this.plan.origin, 1);
+    const isWithinReach = now >= this.start - this.lead - 0.1 && (now <= this.head + REACH || !this.next);
+    return Number.isNaN(now) || (isWithinReach && !wasEvicted);
   }
 
   /** Appends one more part, or waits a moment. */
   async step() {
     if (!this.isOnCourse()) {
-      this.start = this.head = Math.max(this.position(), 0);
+      const overshoot = this.position() - this.head - REACH;
+      const wasOvertaken = overshoot > 0 && overshoot < 2 && performance.now() - this.waitingSince > LATE;
+      this.lead = wasOvertaken ? Math.min(2 * this.lead + REACH, LEAD_LIMIT) : 0;
+      this.start = this.head = Math.max(this.position(), 0) + this.lead;
       this.next = `start/${this.plan.recipe}/${this.start.toFixed(3)}`;
     }
-    if (!this.next || !(this.head < this.position() + AHEAD)) return sleep(50);
+    if (!this.next || !(this.head < this.position() + AHEAD + this.lead)) return sleep(50);
     const response = await request(`${this.plan.folder}/${this.next}`).catch(async (error) => {
       if (![undefined, 410, 429, 503].includes(error.status)) throw error;
       if (error.status === 410) this.start = NaN;
       await sleep(500);
     });
+    this.waitingSince = response && response.status === 202 ? this.waitingSince || performance.now() : NaN;
     const bytes = response && await response.arrayBuffer().catch(() => null);
     if (!response || !bytes || response.status === 202 || this.source.readyState === "closed") return;
     if (response.status === 204) {
@@ -90,12 +108,14 @@ class Feed {
 }
 
 /**
- * Follows the group until the element gets another source; rejects if the film cannot be played this way.
+ * Follows the group until the element gets another source or `goesOn` returns false; rejects
+ * if the film cannot be played this way.
  * @param {HTMLVideoElement} video
  * @param {Plan} plan
  * @param {() => number} position The group's, or NaN.
+ * @param {(isHostLate: boolean) => boolean} goesOn
  */
-export async function playConverted(video, plan, position) {
+export async function playConverted(video, plan, position, goesOn) {
   const source = new Source();
   const url = URL.createObjectURL(source);
   await new Promise((resolve) => {
@@ -104,7 +124,7 @@ export async function playConverted(video, plan, position) {
   });
   URL.revokeObjectURL(url);
   const feed = new Feed(source, plan, position);
-  while (video.src === url) {
+  while (video.src === url && goesOn(feed.isLate())) {
     if (video.error) throw new Error("it cannot decode the converted film");
     await feed.step();
   }

@@ -28,6 +28,8 @@ let film = null;
 let media;
 /** Why the picture or the sound is missing. */
 let notice = "";
+/** Whether playback waits for the host's conversion. */
+let isHostLate = false;
 let isDragging = false;
 let seekTimer = 0;
 let playback = new AbortController();
@@ -54,8 +56,8 @@ function load() {
   playback.abort();
   playback = new AbortController();
   const { signal } = playback;
-  notice = "";
-  video.removeAttribute("src");
+  [notice, isHostLate] = ["", false];
+  for (const name of ["src", "poster"]) video.removeAttribute(name);
   video.load();
   subtitleView.clear();
   if (!media) return;
@@ -64,8 +66,10 @@ function load() {
     [follower.origin, notice] = [origin, text];
     loadSubtitles();
   };
+  /** @param {boolean} isLate */
+  const onDelay = (isLate) => { isHostLate = isLate && !signal.aborted; };
   const audio = media.audio.find(({ index }) => String(index) === tracks.value);
-  play(video, media, audio, { signal, position, onAttempt }).catch((error) => {
+  play(video, media, audio, { signal, position, onAttempt, onDelay }).catch((error) => {
     notice = `This browser cannot play the film: ${error.message}.`;
   });
 }
@@ -84,6 +88,7 @@ function changeMedia(source) {
 function statusText() {
   if (!film) return "Nothing is playing. A film appears here when a member runs “huddle watch FILE --share”.";
   if (!film.isShared) return "This film is not shared. Ask someone who has it to watch with --share.";
+  if (isHostLate) return "Waiting for the host: it is too busy to convert the film in time, or is receiving it.";
   if (notice || video.readyState === 0) return notice || "Loading…";
   return film.mayPlay ? "" : "The host controls playback.";
 }
@@ -92,6 +97,7 @@ function tick() {
   setText("film-title", film && film.title ? film.title : "Film");
   setText("film-status", statusText());
   player.hidden = !film || !media;
+  byId("main", HTMLElement).classList.toggle("no-film", player.hidden);
   if (!film || !media) return;
   follower.update(film);
   const duration = film.duration || media.duration;

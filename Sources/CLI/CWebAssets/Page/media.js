@@ -1,12 +1,16 @@
 // Finds a way to play a film in this browser: as it is, with converted sound, or converted altogether.
 import { sleep } from "./api.js";
 import { playConverted, Source } from "./convert.js";
+import { GapFinder } from "./gaps.js";
 
 /**
  * @typedef {{index: number, label: string, codec: string}} AudioTrack
  * @typedef {{id: string, video?: string, audio: AudioTrack[], preferredAudio?: number, duration: number,
  *   subtitles: import("./subtitles.js").Subtitles[], preferredSubtitles: string,
  *   origin: number, preroll: number, padding: number}} Media
+ * @typedef {{signal: AbortSignal, position: () => number, onAttempt: (origin: number, notice: string) => void,
+ *   onDelay: (isHostLate: boolean) => void}} Page
+ *   `onAttempt` gets the element's time at position 0, and what the viewer will miss.
  */
 
 /**
@@ -52,23 +56,82 @@ async function playOriginal(video, media, signal) {
 }
 
 /**
+ * The MIME type of a conversion.
+ * @param {Media} media
+ * @param {string} way What becomes of the picture: "copy", "encode" or "none".
+ * @param {AudioTrack | undefined} audio
+ */
+function convertedType(media, way, audio) {
+  const picture = way === "none" ? "" : way === "copy" ? CODECS[media.video || ""] || "unknown" : CODECS.h264;
+  return `video/mp4; codecs="${[picture, audio ? CODECS.aac : ""].filter(Boolean).join(", ")}"`;
+}
+
+/**
+ * Keeps the current frame on screen while the element has no picture.
+ * @param {HTMLVideoElement} video
+ */
+function holdFrame(video) {
+  if (!video.videoWidth) return;
+  const canvas = document.createElement("canvas");
+  [canvas.width, canvas.height] = [video.videoWidth, video.videoHeight];
+  const context = canvas.getContext("2d");
+  if (context) context.drawImage(video, 0, 0);
+  canvas.toBlob((blob) => {
+    URL.revokeObjectURL(video.poster);
+    if (blob) video.poster = URL.createObjectURL(blob);
+  }, "image/jpeg");
+}
+
+/**
+ * Plays a conversion, and only one of its tracks wherever the other has a gap.
+ * @param {HTMLVideoElement} video
+ * @param {Media} media
+ * @param {{way: string, audio: AudioTrack | undefined, origin: number}} choice
+ * @param {Page} page
+ */
+async function playAcrossGaps(video, media, { way, audio, origin }, { signal, position, onDelay }) {
+  const folder = `film/${media.id}`;
+  const gaps = way !== "none" && audio ? new GapFinder(video, `${folder}/gap/${audio.index}`, position) : null;
+  const missingTrack = () => (gaps ? gaps.missing : "");
+  while (!signal.aborted) {
+    const missing = missingTrack();
+    const [picture, sound] = [missing === "video" ? "none" : way, missing === "audio" ? undefined : audio];
+    const plan = {
+      folder,
+      recipe: `${picture}/${sound ? sound.index : "none"}`,
+      type: convertedType(media, picture, sound),
+      offset: origin - media.origin - media.padding,
+      origin,
+    };
+    await playConverted(video, plan, position, (isHostLate) => {
+      onDelay(isHostLate);
+      if (gaps) gaps.update();
+      return missingTrack() === missing;
+    }).catch(async (error) => {
+      // ffmpeg can fail when it starts inside a gap.
+      if (gaps) await gaps.ask();
+      if (missingTrack() === missing) throw error;
+    }).finally(() => onDelay(false));
+    if (!signal.aborted) holdFrame(video);
+  }
+}
+
+/**
  * Tries one way after the other, until `signal` aborts or all have failed.
  * @param {HTMLVideoElement} video
  * @param {Media} media
  * @param {AudioTrack | undefined} audio
- * @param {{signal: AbortSignal, position: () => number, onAttempt: (origin: number, notice: string) => void}} page
- *   `onAttempt` gets the element's time at position 0, and what the viewer will miss.
+ * @param {Page} page
  */
-export async function play(video, media, audio, { signal, position, onAttempt }) {
-  /** @param {string} codec */
-  const type = (codec) => `video/mp4; codecs="${[codec, audio ? CODECS.aac : ""].filter(Boolean).join(", ")}"`;
+export async function play(video, media, audio, page) {
+  const { signal, onAttempt } = page;
   const showsPicture = canDecode(video, media.video);
   // A browser plays a file's first audio track, or on some systems its default one.
   const hasSound = !audio || (canDecode(video, audio.codec) && audio === media.audio[0]
     && audio.index === media.preferredAudio);
   const ways = [
     showsPicture && hasSound && "original",
-    Source && media.video && Source.isTypeSupported(type(CODECS[media.video] || "unknown")) && "copy",
+    Source && media.video && Source.isTypeSupported(convertedType(media, "copy", audio)) && "copy",
     Source && media.video && "encode",
     Source && audio && "none",
     showsPicture && !hasSound && media.video && "original",
@@ -84,13 +147,7 @@ export async function play(video, media, audio, { signal, position, onAttempt })
       // A frame with a negative time would be dropped, and with it all up to the next key frame.
       const origin = media.preroll + 0.0001;
       onAttempt(origin, media.video && way === "none" ? `Sound only: ${problem}. Reload to try again.` : "");
-      return await playConverted(video, {
-        folder: `film/${media.id}`,
-        recipe: `${way}/${audio ? audio.index : "none"}`,
-        type: type(way === "none" ? "" : CODECS[way === "copy" && media.video || "h264"]),
-        offset: origin - media.origin - media.padding,
-        origin,
-      }, position);
+      return await playAcrossGaps(video, media, { way, audio, origin }, page);
     } catch (error) {
       problem = error instanceof Error ? error.message : String(error);
     }

@@ -5,7 +5,7 @@ import { byId, handler, html, item, renderList, showError } from "./dom.js";
 /**
  * @typedef {{id: string, kind: string, from: string, text: string}} ChatLine
  * @typedef {{id: string, name: string, from: string, bytes: number, bytesDone: number,
- *   isFolder: boolean, state: string, failure?: string}} SharedFile
+ *   isFolder: boolean, state: string, isReady: boolean, failure?: string}} SharedFile
  */
 
 /** @type {Record<string, string>} */
@@ -31,7 +31,7 @@ export function showChat(lines) {
 }
 
 /** @param {SharedFile} file */
-function fileControls({ id, name, bytes, bytesDone, isFolder, state }) {
+function fileControls({ id, name, bytes, bytesDone, isFolder, state, isReady }) {
   if (state === "waiting" || state === "receiving") {
     const cancel = handler(() => {
       requested.delete(id);
@@ -46,7 +46,7 @@ function fileControls({ id, name, bytes, bytesDone, isFolder, state }) {
   const link = html("a", { href: `files/${id}`, download: isFolder ? `${name}.zip` : name },
     isFolder ? "Download ZIP" : "Download");
   link.setAttribute("aria-label", `Download ${name}`);
-  if (state !== "complete") {
+  if (!isReady) {
     link.onclick = handler(() => {
       requested.add(id);
       return post("fetch", { file: id });

@@ -3,27 +3,6 @@ import { request, sleep } from "./api.js";
 
 /** @typedef {{path: string, label: string, partSeconds?: number}} Subtitles */
 
-const TIMES = /((?:\d+:)?\d+:\d+[.,]\d+)\s*-->\s*((?:\d+:)?\d+:\d+[.,]\d+)/;
-/** HTML and WebVTT tags, and the override codes of SubStation Alpha and MicroDVD. */
-const STYLING = /<\/?[a-z][^<>]*>|<\d[\d:.]*>|\{(?:\\|[a-z]:)[^{}]*\}/gi;
-
-/** @param {string} text */
-const seconds = (text) => text.replace(",", ".").split(":").reduce((sum, part) => sum * 60 + Number(part), 0);
-
-/**
- * Reads SubRip or WebVTT.
- * @param {string} text
- */
-function parse(text) {
-  return text.replace(/\r\n?/g, "\n").split(/\n\s*\n/).flatMap((block) => {
-    const lines = block.split("\n");
-    const index = lines.findIndex((line) => TIMES.test(line));
-    const times = TIMES.exec(lines[index] || "");
-    const words = lines.slice(index + 1).join("\n").replace(STYLING, "").replace(/</g, "&lt;").trim();
-    return times && words ? [{ start: seconds(times[1]), end: seconds(times[2]), words }] : [];
-  });
-}
-
 export class SubtitleView {
   /** @param {HTMLVideoElement} video */
   constructor(video) {
@@ -60,11 +39,12 @@ export class SubtitleView {
         continue;
       }
       loaded.add(part);
-      for (const line of parse(await response.text())) {
+      for (const line of await response.json()) {
         const key = JSON.stringify(line);
         if (turn !== this.turn || known.has(key)) continue;
         known.add(key);
-        this.track.addCue(new VTTCue(line.start + shift, line.end + shift, line.words));
+        const text = line.text.replace(/&/g, "&amp;").replace(/</g, "&lt;");
+        this.track.addCue(new VTTCue(line.start + shift, line.end + shift, text));
       }
     }
   }

@@ -25,6 +25,15 @@ export function groupPosition({ phase, position, at, rate }) {
   return phase === "running" ? position + (nodeTime() - at) / 1000 * rate : position;
 }
 
+/**
+ * @param {{buffered: TimeRanges}} media
+ * @param {number} time
+ */
+export function isBuffered({ buffered }, time, margin = 0) {
+  return [...Array(buffered.length).keys()]
+    .some((index) => buffered.start(index) - margin <= time && time < buffered.end(index) + margin);
+}
+
 export class Follower {
   /** @param {HTMLVideoElement} video */
   constructor(video) {
@@ -64,8 +73,10 @@ export class Follower {
     this.pausedAt = NaN;
     const error = (video.currentTime - target) / timeline.rate;
     const lead = this.seekSeconds * 1.5 + 0.1;
-    // A seek to a place that the group has left may never end.
-    if ((video.seeking && error > -ABANDON_ABOVE && error < lead + 1) || target >= video.duration) return;
+    // A seek to a place that the group has left may never end, and one into a short gap does not.
+    const isInGap = video.src.startsWith("blob") && !isBuffered(video, video.currentTime) && isBuffered(video, target);
+    if (video.seeking && error > (isInGap ? -SEEK_ABOVE : -ABANDON_ABOVE) && error < lead + 1) return;
+    if (target >= video.duration) return;
     if (error < -SEEK_ABOVE || error > (video.paused ? lead + 1 : SEEK_ABOVE)) {
       // Seek ahead of the group, and wait for it there.
       video.pause();

@@ -14,19 +14,21 @@ final class BrowserFilm: Sendable {
 
     let id: String = randomToken()
     private let streams: [ContentStream]
-    private let urls: [String]
+    private let url: String
     private let subtitles: SubtitleReader = SubtitleReader()
+    /// Limits the searches for gaps to one at a time.
+    private let gapSearch: Mutex<Void> = Mutex(())
     private let analysis: Mutex<Analysis> = Mutex(.running)
 
-    /// `streams` are the film and then its subtitle files; ffmpeg reads them at `urls`.
-    init(_ streams: [ContentStream], urls: [String]) {
-        (self.streams, self.urls) = (streams, urls)
+    /// `streams` are the film and then its subtitle files; ffmpeg reads the film at `url`.
+    init(_ streams: [ContentStream], url: String) {
+        (self.streams, self.url) = (streams, url)
         onThread { [weak self] in
             var result: Analysis = .running
             while case .running = result, self != nil {
                 do {
-                    let probe: FilmProbe = try FilmProbe.read(urls[0])
-                    result = .done(probe, Converter(url: urls[0], probe: probe))
+                    let probe: FilmProbe = try FilmProbe.read(url)
+                    result = .done(probe, Converter(url: url, probe: probe))
                 } catch let error as HTTPError where error.status == 503 {
                     // The start of the film has not arrived yet.
                 } catch {
@@ -84,13 +86,24 @@ final class BrowserFilm: Sendable {
             return streams[0].response(to: request, type: isMatroska ? "video/webm" : "video/mp4")
         }
         if let index = streams.indices.dropFirst().first(where: { path == "sidecar-\($0)" }) {
-            let text: [UInt8] = try subtitles.file(streams[index], url: urls[index])
-            return HTTPResponse(200, type: "text/plain; charset=utf-8", bytes: text)
+            let text: [UInt8] = try subtitles.file(
+                streams[index],
+                frameRate: analyzed?.probe.frameRate
+            )
+            return HTTPResponse(200, type: "application/json", bytes: text)
         }
         guard let (probe, converter) = analyzed else {
             throw isUnplayable
                 ? HTTPError(422, "it is in no known format")
                 : HTTPError(501, "the host needs ffmpeg 5.1 or later to convert it")
+        }
+        if words.count == 3, words[0] == "gap", let video = probe.video?.index,
+            let audio = Int(words[1]), let position = Double(words[2]), (0...1e7).contains(position)
+        {
+            let gap: TrackGap? = try gapSearch.withLock { _ in
+                try TrackGap.find(at: position, video: video, audio: audio, of: url, probe: probe)
+            }
+            return HTTPResponse(json: gap.map { JSON(encoding: $0) } ?? .null)
         }
         guard let track = probe.subtitles.first(where: { words.first == "track-\($0.index)" }),
             let number = words.last.flatMap({ UInt16($0) })
@@ -98,10 +111,10 @@ final class BrowserFilm: Sendable {
         let text: [UInt8] = try subtitles.part(
             Int(number),
             of: track.index,
-            url: urls[0],
+            url: url,
             probe: probe
         )
-        return HTTPResponse(200, type: "text/plain; charset=utf-8", bytes: text)
+        return HTTPResponse(200, type: "application/json", bytes: text)
     }
 
     func stop() { analyzed?.converter.stop() }

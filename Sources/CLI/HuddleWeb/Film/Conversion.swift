@@ -126,11 +126,14 @@ struct Conversion {
         // Copied video begins at a key frame, and the sound has to begin with it.
         let seek: [String] =
             probe.seekOptions(to: position) + (recipe.video == .copy ? ["-noaccurate_seek"] : [])
-        return try Tool(
+        let tool: Tool = try Tool(
             "ffmpeg",
             url: url,
             inputOptions: ["-fflags", "+genpts"] + seek,
             options.split(separator: " ").map(String.init)
         )
+        // Converting only the sound takes little, and at low priority a busy host would starve it.
+        if recipe.video == .encode { tool.lowerPriority() }
+        return tool
     }
 }

@@ -4,8 +4,7 @@ import HuddleConsole
 extension Tool {
     /// Formats that cannot refer to other files or URLs.
     private static let formats: String =
-        "aac,ac3,aiff,asf,ass,avi,dts,eac3,flac,flv,matroska,microdvd,mov,mp3,mpeg,mpegts,ogg,sami,srt,"
-        + "truehd,wav,webvtt"
+        "aac,ac3,aiff,asf,avi,dts,eac3,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,truehd,wav"
 
     /// Starts ffmpeg or ffprobe on a member's file.
     ///
@@ -34,6 +33,8 @@ struct FilmProbe: Decodable, Sendable {
         let index: Int
         let codecType: String?
         let codecName: String?
+        /// A fraction, such as 24000/1001.
+        let avgFrameRate: String?
         fileprivate let tags: [String: String]?
         fileprivate let disposition: [String: Int]?
 
@@ -63,7 +64,7 @@ struct FilmProbe: Decodable, Sendable {
     /// Reads the start of a film, and waits for that.
     static func read(_ url: String) throws -> FilmProbe {
         let entries: String =
-            "format=format_name,start_time,duration:stream=index,codec_name,codec_type"
+            "format=format_name,start_time,duration:stream=index,codec_name,codec_type,avg_frame_rate"
             + ":stream_tags=language,title:stream_disposition=attached_pic,default,forced"
             + ":packet=stream_index,pts_time"
         let tool: Tool = try Tool(
@@ -99,6 +100,13 @@ struct FilmProbe: Decodable, Sendable {
     var audio: [Track] { Array(streams.filter { $0.codecType == "audio" }.prefix(64)) }
     var subtitles: [Track] {
         Array(streams.filter { Self.textSubtitles.contains($0.codecName) }.prefix(128))
+    }
+
+    /// The picture's frames per second, as a fraction.
+    var frameRate: String? {
+        video?.avgFrameRate.flatMap {
+            $0.wholeMatch(of: /[1-9][0-9]*\/[1-9][0-9]*/) == nil ? nil : $0
+        }
     }
 
     var preferredAudio: Track? {

@@ -137,6 +137,7 @@ final class PlaybackBridge {
         reader.cancel()
         await reader.value
         await open(nil, from: films)
+        await films.closeStreams()
         (self.session, view) = (nil, nil)
         publish()
         // A viewer that stays behind would make the next host adopt the old playlist.
@@ -149,7 +150,7 @@ final class PlaybackBridge {
         if let shared = await films.film(for: item), let streams = try? await films.stream(shared),
             let server = try? RangeServer(streams)
         {
-            film = (item, BrowserFilm(streams, urls: server.urls), server)
+            film = (item, BrowserFilm(streams, url: server.urls[0]), server)
         }
         unshared = film == nil ? item : nil
     }

@@ -1,8 +1,9 @@
+import Foundation
 import Huddle
 import HuddleConsole
 import Synchronization
 
-/// Gives a film's subtitles as SubRip or WebVTT in UTF-8.
+/// Gives a film's subtitles as a JSON array of ``SubtitleCue``.
 ///
 /// Its methods block the connection's thread, and run one helper at a time.
 final class SubtitleReader: Sendable {
@@ -11,30 +12,46 @@ final class SubtitleReader: Sendable {
     /// A part also has the lines that began this many seconds before it.
     private static let overlap: Int = 10
     private static let cacheBytes: Int = 32 << 20
+    /// The text formats that refer to no other file.
+    private static let formats: String =
+        "aqtitle,ass,jacosub,lrc,microdvd,mpl2,mpsub,pjs,realtext,sami,srt,stl,subviewer,subviewer1,vplayer,webvtt"
+    /// Like mpv, this reads every format through ffmpeg's conversion to ASS.
+    private static let output: String = "-flush_packets 1 -ignore_readorder 1 -f ass pipe:1"
 
     private let cache: Mutex<[(key: String, text: [UInt8])]> = Mutex([])
 
-    /// Reads a subtitle file in any common character set; `url` is the same file for ffmpeg.
-    func file(_ stream: ContentStream, url: String) throws -> [UInt8] {
-        try cached(url) {
-            let bytes: [UInt8] = try Self.contents(of: stream)
-            let charset: String? = Self.charset(of: bytes)
-            let name: String = stream.attachment.name.lowercased()
-            guard name.hasSuffix(".srt") || name.hasSuffix(".vtt") else {
-                // ffmpeg recognizes UTF-16 by itself.
-                let options: [String] =
-                    charset.flatMap { $0.hasPrefix("UTF") ? nil : ["-sub_charenc", $0] } ?? []
-                return try Tool("ffmpeg", url: url, inputOptions: options, ["-f", "srt", "pipe:1"])
-                    .readAll()
+    /// Reads a subtitle file in any common format and character set; some count frames at the film's rate.
+    func file(_ stream: ContentStream, frameRate: String?) throws -> [UInt8] {
+        try cached("\(stream.attachment.id)") {
+            let text: [UInt8] = Self.utf8(try Self.contents(of: stream))
+            // ffmpeg refuses this option for the other formats.
+            if let frameRate,
+                let cues = try? Self.convert(text, as: "microdvd -subfps \(frameRate)")
+            {
+                return cues
             }
-            guard let charset else { return bytes }
-            let converter: Tool? = try? Tool(
-                "iconv",
-                ["-c", "-f", charset, "-t", "UTF-8"],
-                input: bytes
-            )
-            return (try? converter?.readAll()) ?? bytes
+            return try Self.convert(text, as: Self.formats)
         }
+    }
+
+    private static func convert(_ text: [UInt8], as formats: String) throws -> [SubtitleCue] {
+        let options: String =
+            "-v quiet -protocol_whitelist pipe -format_whitelist \(formats) -i pipe:0 \(output)"
+        let words: [String] = options.split(separator: " ").map(String.init)
+        guard let tool = try? Tool("ffmpeg", words, input: text) else {
+            throw HTTPError(501, "the host needs ffmpeg to show subtitles")
+        }
+        return try tool.readAll().split(separator: 0x0a).compactMap(SubtitleCue.init(event:))
+    }
+
+    private static func utf8(_ bytes: [UInt8]) -> [UInt8] {
+        guard let charset = charset(of: bytes) else { return bytes }
+        let converter: Tool? = try? Tool(
+            "iconv",
+            ["-c", "-f", charset, "-t", "UTF-8"],
+            input: bytes
+        )
+        return (try? converter?.readAll()) ?? bytes
     }
 
     /// Reads one part of an embedded track, with the film's own timestamps.
@@ -46,7 +63,7 @@ final class SubtitleReader: Sendable {
             // packets of another track, which show how far it has come.
             let clock: Int = (probe.preferredAudio ?? probe.video)?.index ?? track
             let options: String =
-                "-map 0:\(track) -flush_packets 1 -f srt pipe:1 "
+                "-map 0:\(track) \(Self.output) "
                 + "-map 0:\(clock) -c copy -flush_packets 1 -f framecrc pipe:1"
             let tool: Tool = try Tool(
                 "ffmpeg",
@@ -56,13 +73,13 @@ final class SubtitleReader: Sendable {
             )
             var sorter: LineSorter = LineSorter()
             _ = try tool.readAll { sorter.take($0) > end }
-            return sorter.text
+            return sorter.cues
         }
     }
 
     /// Separates subtitles from the packet list of ffmpeg's `framecrc` format.
     private struct LineSorter {
-        private(set) var text: [UInt8] = []
+        private(set) var cues: [SubtitleCue] = []
         private var rest: [UInt8] = []
         private var tick: Double = 0
         private var time: Double = -.infinity
@@ -80,18 +97,18 @@ final class SubtitleReader: Sendable {
                     tick = (fields[2] ?? 0) / (fields[3] ?? 1)
                 } else if line.starts(with: "0, ".utf8), fields.count == 4, let ticks = fields[1] {
                     time = ticks * tick
-                } else if line.first != 0x23 || time.isFinite {
-                    text += line + [0x0a]
+                } else if let cue = SubtitleCue(event: line) {
+                    cues.append(cue)
                 }
             }
             return time
         }
     }
 
-    private func cached(_ key: String, _ make: () throws -> [UInt8]) throws -> [UInt8] {
+    private func cached(_ key: String, _ make: () throws -> [SubtitleCue]) throws -> [UInt8] {
         try cache.withLock { cache in
             if let known = cache.first(where: { $0.key == key }) { return known.text }
-            let text: [UInt8] = try make()
+            let text: [UInt8] = Array(try JSONEncoder().encode(make()))
             cache = cache.suffix(63) + [(key, text)]
             while cache.reduce(0, { $0 + $1.text.count }) > Self.cacheBytes { cache.removeFirst() }
             return text

@@ -6,7 +6,7 @@ import Synchronization
 
 /// Where the site stores files, and the quota for what browsers store there.
 ///
-/// Uploads go to the host's download folder and stay. What guests download passes through a temporary one.
+/// Uploads go to the host's download folder and stay. The guests' node has a temporary folder.
 final class FileSpool: Sendable {
     /// A file that a browser is sending; it is deleted unless ``save()`` succeeds.
     final class Upload {
@@ -79,7 +79,7 @@ final class FileSpool: Sendable {
     }
 
     /// Counts a file against the quota, once per key; without a key, only checks that it fits.
-    func reserve(_ size: UInt64, for key: String?) throws(HTTPError) {
+    private func reserve(_ size: UInt64, for key: String?) throws(HTTPError) {
         try reserved.withLock { sizes throws(HTTPError) in
             guard key.flatMap({ sizes[$0] }) == nil else { return }
             guard sizes.count < Self.fileLimit, size <= Self.quotaBytes - sizes.values.reduce(0, +)
@@ -95,13 +95,21 @@ final class FileSpool: Sendable {
 
     /// Throws what an upload of this file would be refused with.
     func checkUpload(name: String, size: UInt64) throws(HTTPError) {
-        guard (1...1024).contains(name.utf8.count), name == name.printable,
-            !name.utf8.contains(0x2f), name != ".", name != ".."
+        // No browser calls a file so.
+        guard (1...1024).contains(name.utf8.count), !name.utf8.contains(0x2f), name != ".",
+            name != ".."
         else { throw HTTPError(400, "that is not a valid file name") }
         guard size <= Self.uploadBytes else {
             throw HTTPError(413, "an upload must be at most 2 GiB")
         }
         try reserve(size, for: nil)
+    }
+
+    /// Drops invisible direction marks, which can disguise an extension, and replaces control characters.
+    private static func adapted(_ name: String) -> String {
+        name.unicodeScalars.filter { !$0.properties.isBidiControl }.map {
+            String($0).printable == String($0) ? String($0) : "_"
+        }.joined()
     }
 
     func beginUpload(name: String, size: UInt64, modified: Int64?) throws(HTTPError) -> Upload {
@@ -110,7 +118,7 @@ final class FileSpool: Sendable {
         try reserve(size, for: part)
         return Upload(
             self,
-            name: FileName(untrusted: name, isFolder: false),
+            name: FileName(untrusted: Self.adapted(name), isFolder: false),
             modified: modified,
             path: downloads / FilePath(part)
         )

@@ -13,7 +13,7 @@ import MeshWire
 @MainActor
 final class GatewayNode {
     private let room: Room
-    private let control: ControlServer
+    let control: ControlServer
 
     private var tasks: [Task<Void, Never>] = []
     /// The names to show to the members.
@@ -43,10 +43,7 @@ final class GatewayNode {
         do {
             room = try await node.join(Invitation(invitation.link))
 
-            let accept: AcceptPolicy = AcceptPolicy(
-                mode: .ask,
-                folder: folder / FilePath("received")
-            )
+            let accept: AcceptPolicy = AcceptPolicy(mode: .ask, folder: folder)
             control = try ControlServer(
                 node: node,
                 path: socket,

@@ -109,6 +109,7 @@ final class NodeMonitor: Sendable {
             "from": .string(file.label ?? file.from),
             "bytes": .count(file.bytes), "bytesDone": .count(file.bytesDone),
             "isFolder": .bool(file.files != nil), "state": .string(file.state.rawValue),
+            "isReady": .bool(!isForOwner || file.state == .complete),
             "failure": isForOwner ? file.failure.map(JSON.string) : nil,
         ])
     }

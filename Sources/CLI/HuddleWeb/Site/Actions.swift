@@ -29,8 +29,8 @@ struct Actions: Sendable {
         func isAllowed(for role: AccessTokens.Role) -> Bool {
             switch self {
             case .join: role == .visitor
-            case .chat, .fetch, .cancel, .playback: role != .visitor
-            case .invite, .clearFaults, .setFault, .revoke: role == .owner
+            case .chat, .playback: role != .visitor
+            case .fetch, .cancel, .invite, .clearFaults, .setFault, .revoke: role == .owner
             }
         }
     }
@@ -38,6 +38,7 @@ struct Actions: Sendable {
     let monitor: NodeMonitor
     let access: SharedTokens
     let spool: FileSpool
+    let downloads: GuestDownloads
     let playback: PlaybackBridge
     /// Tells the host of a saved upload.
     let log: @Sendable (String) -> Void
@@ -60,9 +61,7 @@ struct Actions: Sendable {
                 throw HTTPError(400, "the message is empty")
             }
             return ["missed": JSON(encoding: try say(text, as: role).missed)]
-        case .fetch(let id):
-            if role != .owner { try spool.reserve(file(id).bytes, for: id) }
-            try ask(.acceptFile(file: id))
+        case .fetch(let id): try ask(.acceptFile(file: id))
         case .cancel(let id): try ask(.declineFile(file: id))
         case .playback(let command):
             try blocking { try await playback.perform(command, by: role.guest) }
@@ -97,40 +96,14 @@ struct Actions: Sendable {
         return .record(["name": .string("\(path.name)"), "id": reply.map { .string($0.file.id) }])
     }
 
-    /// Serves a received file, or a folder as a ZIP archive that is made while it is sent.
+    /// Serves a file, or a folder as a ZIP archive; guests get those of members straight from the room.
     func download(_ id: String, for request: HTTPRequest) throws -> HTTPResponse {
         let info: FileInfo = try file(id)
-        guard info.state == .complete,
-            let path = info.encodedPath.map(FilePath.init(percentEncoded:))
-                ?? info.path.map({ FilePath($0) })
-        else { throw HTTPError(409, "that file has not been received") }
-        guard info.files == nil else { return try archive(path, as: info.name) }
-        let file: OpenFile = try OpenFile(reading: path)
-        guard file.size == info.bytes else {
-            throw HTTPError(410, "that file has changed since it was sent")
+        guard !monitor.isForOwner, info.state != .complete else {
+            return try HTTPResponse(stored: info, for: request)
         }
-        let attributes: FileAttributes = try FileAttributes(of: path)
-        return HTTPResponse(
-            file: info.name,
-            size: file.size,
-            version: "\(id)-\(attributes.seconds)-\(attributes.nanoseconds)",
-            for: request,
-            read: file.read
-        )
-    }
-
-    private func archive(_ folder: FilePath, as name: String) throws -> HTTPResponse {
-        // A name in a list is never taken for an option or an archive. bsdtar follows no link.
-        let options: [String] = [
-            "-c", "-f", "-", "-b", "1", "--format", "zip", "--options", "compression=store",
-            "-C", "\(folder.parent)", "--null", "-T", "-",
-        ]
-        guard let tool = try? Tool("bsdtar", options, input: folder.name.bytes + [0])
-        else { throw HTTPError(501, "the host needs bsdtar (libarchive-tools) to send a folder") }
-        return HTTPResponse(file: name + ".zip", type: "application/zip") { _ in
-            guard let bytes = try tool.read(within: .milliseconds(100)) else { return [] }
-            return bytes.isEmpty ? nil : bytes[...]
-        }
+        let lease: GuestDownloads.Lease = try blocking { try await downloads.open(id) }
+        return try HTTPResponse(streamed: info, from: lease, for: request)
     }
 
     private func file(_ id: String) throws -> FileInfo {

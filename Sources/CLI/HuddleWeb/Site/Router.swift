@@ -14,7 +14,7 @@ final class Router: Sendable {
     private static let actionBytes: UInt64 = 65_536
     private static let securityHeaders: [String: String] = [
         "Content-Security-Policy":
-            "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; "
+            "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' blob:; "
             + "media-src 'self' blob:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
         "X-Content-Type-Options": "nosniff", "Referrer-Policy": "same-origin",
         "Cross-Origin-Resource-Policy": "same-origin", "Cache-Control": "no-store",

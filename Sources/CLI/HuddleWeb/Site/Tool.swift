@@ -5,20 +5,38 @@ import MeshNet
 import MeshWire
 import Synchronization
 
-/// A helper program that runs at low priority, and only as fast as its output is read.
+/// A helper program that runs only as fast as its output is read.
 ///
 /// It is killed when this object goes.
 final class Tool: Sendable {
+    private final class Flag: Sendable {
+        let isSet: Atomic<Bool> = Atomic(false)
+    }
+
     private let program: String
+    private let isInputCut: Flag = Flag()
     private let process: ChildProcess
     private let output: Int32
     private let exitCode: Mutex<Int32?> = Mutex(nil)
 
-    init(_ program: String, _ arguments: [String], input: [UInt8] = []) throws(Failure) {
+    convenience init(_ program: String, _ arguments: [String], input: [UInt8]) throws(Failure) {
+        try self.init(program, arguments) { write in try? write(input) }
+    }
+
+    /// `input` runs on a thread of its own, and writes the standard input; if it throws, the program has failed.
+    init(
+        _ program: String,
+        _ arguments: [String],
+        input: @escaping @Sendable (_ write: ([UInt8]) throws -> Void) throws -> Void
+    ) throws(Failure) {
         let source: (reading: Int32, writing: Int32) = try makePipe()
         defer { close(source.reading) }
-        onThread {
-            writeAll(input, to: source.writing)
+        onThread { [isInputCut] in
+            do {
+                try input { if writeAll($0, to: source.writing) != 0 { throw CancellationError() } }
+            } catch {
+                isInputCut.isSet.store(true, ordering: .releasing)
+            }
             close(source.writing)
         }
         let sink: (reading: Int32, writing: Int32) = try makePipe()
@@ -40,6 +58,10 @@ final class Tool: Sendable {
             throw error
         }
         (self.program, output) = (program, sink.reading)
+    }
+
+    /// Lets the host's own player and the node go first.
+    func lowerPriority() {
         setpriority(__priority_which_t(PRIO_PGRP.rawValue), id_t(process.id), 10)
     }
 
@@ -62,7 +84,9 @@ final class Tool: Sendable {
             usleep(1000)
             return []
         }
-        guard code == 0 else { throw HTTPError(422, "\(program) has failed on the host") }
+        guard code == 0, !isInputCut.isSet.load(ordering: .acquiring) else {
+            throw HTTPError(422, "\(program) has failed on the host")
+        }
         return nil
     }
 

@@ -17,6 +17,7 @@ package final class WebSite {
     private let lifetime: Duration
     private let access: SharedTokens
     private let spool: FileSpool
+    private let downloads: GuestDownloads = GuestDownloads()
     private let playback: PlaybackBridge
     private let host: NodeMonitor
     private let feeds: [EventFeed]
@@ -129,6 +130,7 @@ package final class WebSite {
             monitor: monitor,
             access: access,
             spool: spool,
+            downloads: downloads,
             playback: playback,
             log: log
         )
@@ -163,6 +165,7 @@ package final class WebSite {
                 socket: gatewaySocket,
                 playback: playback
             )
+            downloads.control = gateway?.control
             isBetweenRooms = false
         }
         gateway?.guests = access.tokens.withLock { $0.guestNames(onlyPresent: true) }
