@@ -26,6 +26,7 @@ struct NotificationTests {
             def GetCapabilities(self): return ["actions", "body", "body-markup"]
             @dbus.service.method(NAME, "susssasa{sv}i", "u")
             def Notify(self, program, old, icon, summary, body, actions, hints, timeout):
+                assert old <= self.count, "another server's ID"
                 self.count += 1
                 self.latest = old or self.count, dict(zip(actions[1::2], actions[::2]))
                 print(f"{summary}: {body} {list(map(str, actions[1::2]))}", flush=True)
@@ -42,7 +43,9 @@ struct NotificationTests {
         GLib.MainLoop().run()
         """
 
-    @Test("offers and invitations can be answered there, and an answered offer is closed")
+    @Test(
+        "offers and invitations can be answered there, also after a restart, and an answered offer is closed"
+    )
     func answers() async throws {
         let room = try Household(["ada", "bob"])
         let ada = room[0].environment.map { "\($0)='\($1)'" }.joined(separator: " ")
@@ -57,6 +60,8 @@ struct NotificationTests {
             huddle down; huddle up --detach --loopback
             offer '<b>'; soon "grep -F \\"ada offers a file: &lt;b&gt; ['Accept', 'Decline']\\" shown"
             offer two; soon 'grep "ada offers 2 files" shown'
+            kill $!; wait $! || true; /usr/bin/python3 service.py >shown &
+            soon 'grep "ada offers 2 files" shown'
             press Accept; soon '[ -e "Downloads/Huddle/<b>" -a -e Downloads/Huddle/two ] && grep closed shown'
             offer three; soon 'grep "a file: three" shown'
             press Decline; soon 'huddle files | grep "three.*declined"'

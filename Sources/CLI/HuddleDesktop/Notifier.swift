@@ -22,6 +22,11 @@ package final class Notifier: Sendable {
         path: "/org/freedesktop/Notifications",
         interface: "org.freedesktop.Notifications"
     )
+    private static let busService: Bus.Service = Bus.Service(
+        name: "org.freedesktop.DBus",
+        path: "/org/freedesktop/DBus",
+        interface: "org.freedesktop.DBus"
+    )
     private static let openLimit: Int = 16
 
     /// What the thread is to do for each key; `nil` closes a notification.
@@ -63,8 +68,18 @@ package final class Notifier: Sendable {
         for signal in ["ActionInvoked", "NotificationClosed"] {
             bus?.listen(to: signal, of: Self.service)
         }
-        while let changes = takeChanges(isIdle: open.isEmpty || bus?.descriptor ?? -1 < 0) {
+        // IDs mean nothing to the next server, so what a server took with it is shown again.
+        var (server, lost): (BusValue?, [String: Notification?]) = (nil, [:])
+        while var changes = takeChanges(
+            isIdle: open.isEmpty && lost.isEmpty || bus?.descriptor ?? -1 < 0
+        ) {
             guard let bus else { continue }
+            if exchange(&server, with: Self.server(on: bus)) != server {
+                for entry in exchange(&open, with: []) { lost[entry.key] = entry.content }
+            }
+            if server != nil || !changes.isEmpty {
+                changes.merge(exchange(&lost, with: [:])) { new, _ in new }
+            }
             for (key, content) in changes {
                 let old: UInt32? = open.first { $0.key == key }?.id
                 open.removeAll { $0.key == key }
@@ -78,9 +93,16 @@ package final class Notifier: Sendable {
                     bus.call("CloseNotification", of: Self.service, [.cookie(id)])
                 }
             }
+            // The first call may have started the server.
+            if !changes.isEmpty { server = server ?? Self.server(on: bus) }
             bus.process()
             _ = waitReadable([bus.descriptor], within: .milliseconds(500))
         }
+    }
+
+    /// The unique name of the running notification server.
+    private static func server(on bus: Bus) -> BusValue? {
+        bus.call("GetNameOwner", of: busService, [.string(service.name)])
     }
 
     /// Returns `nil` when the thread is to end.
