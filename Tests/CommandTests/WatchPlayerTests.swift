@@ -184,6 +184,25 @@ final class WatchPlayerTests {
         #expect(try #require(paused["position"]?.double) > 39)
     }
 
+    @Test("after its end, a film from a server without ranges plays again")
+    func streamReplay() throws {
+        _ = try clip("film.mkv", seconds: 3)
+        let server = try place.startShell(
+            "exec python3 -u -m http.server --bind 127.0.0.1 0 2>/dev/null"
+        )
+        defer { server.signal(SIGKILL) }
+        let port = try #require(server.outputLine()?.firstMatch(of: /port (\d+)/)?.1)
+        let ada = try start("ada", "http://127.0.0.1:\(port)/film.mkv")
+        try until(ada, "paused", near: 0)
+        for _ in 0..<2 {
+            ada.process.say("play")
+            _ = try ada.await("status") {
+                $0["phase"] == "running" && (try? property("eof-reached", of: ada)) == false
+            }
+            _ = try ada.await("status") { $0["phase"] == "ended" }
+        }
+    }
+
     @Test(
         "a shorter copy does not end the item for a viewer whose copy states no length",
         arguments: ["", "-live 1"]

@@ -189,7 +189,14 @@ final class Watcher {
                 lastNews = line
                 announce(line)
             }
-            if let item = self.view?.state.current, item != loaded { await open(item) }
+            if let item = self.view?.state.current, item != loaded {
+                await open(item)
+            } else if old?.timeline?.phase == .ended, view.timeline?.phase != .ended,
+                host.current.isStream
+            {
+                // A stream gets back to its start only by being opened again.
+                host.reload()
+            }
             // The last who could play it is gone: said once more that it cannot be played, the room goes on.
             if !view.state.isPlayable, entry(1) != nil,
                 let impossibility = view.state.seat(of: view.participant)?.impossibility
