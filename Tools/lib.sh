@@ -68,6 +68,7 @@ has_package() {
     python3-venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
     python3-pytest | python3-setuptools | python3-wheel) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;;
     iproute2) command -v ip ;;
+    iputils-ping) command -v ping ;;
     libarchive-tools) command -v bsdtar ;;
     dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;

@@ -25,10 +25,11 @@ class Host:
             stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         assert holder.stdout and holder.stdout.readline()
         self.pid = holder.pid
+        self.enter = ["nsenter", f"--net=/proc/{self.pid}/ns/net"]
 
     def run(self, *command: str) -> str:
         """Returns the output of a command in the namespace."""
-        result = subprocess.run(["nsenter", f"--net=/proc/{self.pid}/ns/net", *command],
+        result = subprocess.run([*self.enter, *command],
                                 env=self.environment, text=True, capture_output=True, timeout=120)
         if result.returncode:
             sys.exit(f"{' '.join(command)} failed: {result.stdout}{result.stderr}")

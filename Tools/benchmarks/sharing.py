@@ -22,12 +22,16 @@ def shell(script: str, *prefix: str) -> None:
 
 
 class Viewer:
-    """A `huddle watch` behind its own port of the bridge, observed through its player's socket."""
+    """A `huddle watch` that is observed through its player's socket."""
 
-    def __init__(self, stack: ExitStack, folder: Path, index: int) -> None:
+    def __init__(self, stack: ExitStack, folder: Path, index: int, enter: list[str] | None = None) -> None:
+        """`enter` runs a command on its host; by default, it gets one behind a port of the bridge."""
         self.stack, self.home = stack, folder / f"viewer{index}"
         self.home.mkdir(mode=0o700)
         self.events: list[dict[str, Any]] = []
+        if enter:
+            self.enter = enter
+            return
         holder = self.spawn(["unshare", "--net", "sh", "-c", "echo; exec cat"])
         assert holder.stdout and holder.stdout.readline()
         self.enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
@@ -77,15 +81,22 @@ def in_sync(viewers: list[Viewer], after: float = 0, before: float = 1e9) -> boo
             and after <= positions[0] <= before)
 
 
+def make_film(folder: Path, copies: int, keyint: str = "50") -> str:
+    """Returns a film of 8 Mbit/s that repeats 20 seconds."""
+    shell(f"""cd {folder}
+        ffmpeg -v error -f lavfi -i testsrc2=size=320x180:rate=25 -f lavfi -i sine -t 20 -c:a aac \
+            -c:v libx264 -preset ultrafast -g {keyint} -b:v 8M -maxrate 8M -bufsize 2M -nal-hrd cbr a.mkv
+        ffmpeg -v error -stream_loop {copies - 1} -i a.mkv -c copy film.mkv
+        touch -d -1hour film.mkv; sync""")
+    return f"{folder}/film.mkv"
+
+
 def film(seconds: str = "300", keyint: str = "50") -> bool:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
-        shell(f"""cd {folder}; ip link add lan type bridge; ip link set lan up
-            ffmpeg -v error -f lavfi -i testsrc2=size=320x180:rate=25 -f lavfi -i sine -t 20 -c:a aac \
-                -c:v libx264 -preset ultrafast -g {keyint} -b:v 8M -maxrate 8M -bufsize 2M -nal-hrd cbr a.mkv
-            ffmpeg -v error -stream_loop 99 -i a.mkv -c copy film.mkv; touch -d -1hour film.mkv; sync""")
+        shell("ip link add lan type bridge; ip link set lan up")
         host, *guests = viewers = [Viewer(stack, folder, index) for index in range(4)]
-        host.start(f"{folder}/film.mkv", "--share")
+        host.start(make_film(folder, 100, keyint), "--share")
         hashing = retry(lambda: bool(host.events))
         host.say("seek 100")
         host.say("play")
