@@ -94,10 +94,10 @@ struct EverydayFilesTests {
         let room = try Household(["ada", "bob"])
         try room[0].shell(
             """
+            huddle send /dev/fd/99 && false
             echo one | huddle send --no-wait /dev/stdin
             echo two >file; huddle send --no-wait /dev/stdin --name second <file
             huddle send --no-wait <(echo three) --name third
-            huddle send /dev/fd/99 && false
             """
         )
         try room[1].eventually("huddle files get stdin second third")

@@ -85,7 +85,7 @@ import Testing
     )
     func parts() {
         let swarm = Swarm(3)
-        let count = 60
+        let count = 200
         let content = Swarm.content(count * Self.chunk)
         swarm.give(0, content)
         for node in 1...2 { swarm.fetch(node, content.id, sizes: [UInt64(count * Self.chunk)]) }
@@ -206,9 +206,9 @@ import Testing
     @Test("a pair that comes back goes on, and what was on its way then is no fault")
     func comesBack() {
         let swarm = Swarm(2, delay: .milliseconds(20))
-        let content = Swarm.content(200 * Self.chunk)
+        let content = Swarm.content(400 * Self.chunk)
         swarm.give(0, content)
-        swarm.fetch(1, content.id, sizes: [UInt64(200 * Self.chunk)])
+        swarm.fetch(1, content.id, sizes: [UInt64(400 * Self.chunk)])
         for _ in 0..<4 {
             _ = swarm.run(for: .milliseconds(150))
             swarm.reconnect(0, 1)
@@ -302,22 +302,22 @@ import Testing
         Serve.Part(content: content, wanted: .chunk(chunk))
     }
 
-    @Test("four parts of each are ahead, eight are read at once, in turn") func turns() {
+    @Test("16 parts of each are ahead, 32 are read at once, in turn") func turns() {
         let desk = Desk()
         for peer in 0..<3 {
-            for chunk in 0..<10 {
+            for chunk in 0..<20 {
                 #expect(desk.want(chunk, peer))
             }
         }
         var served: [NodeID] = []
         while let (peer, _) = desk.next() { served.append(peer) }
-        #expect(served.count == 8)
-        #expect((0..<3).map { index in served.count { $0 == Swarm.id(index) } } == [3, 3, 2])
+        #expect(served.count == 32)
+        #expect((0..<3).map { index in served.count { $0 == Swarm.id(index) } } == [11, 11, 10])
         for peer in served { desk.serve.wasRead(for: peer, isSent: true) }
-        // Read and not taken: only the rest of each one's four.
+        // Read and not taken: only the rest of each one's 16.
         served = []
         while let (peer, _) = desk.next() { served.append(peer) }
-        #expect(served.count == 4)
+        #expect(served.count == 16)
         for peer in served { desk.serve.wasRead(for: peer, isSent: true) }
         #expect(desk.next() == nil)
         desk.serve.taken(by: Swarm.id(1))

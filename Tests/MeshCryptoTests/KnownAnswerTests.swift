@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 11.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 12.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "f740b7a69b222fee43a3fa70b2efda78")
-        #expect(fingerprint(run.second) == "60f36d6a2ecd3653994f160ea562016e")
-        #expect(fingerprint(run.third) == "df614d31ffa4f39d039b16aad2d28ef6")
+        #expect(fingerprint(run.first) == "25868c0470df61f88129605e4a62550d")
+        #expect(fingerprint(run.second) == "b3f0a76c965c6de48b8befbeb12b8986")
+        #expect(fingerprint(run.third) == "e5b3b1a5860a3ba324183a60dc787445")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "44d5b9d1d4f72029f1615b9e88b90b07")
+        #expect(fingerprint(data) == "70d97896bb1941941cf9f0c57a4b5239")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "920921875ff21c137abdef8c1a17213f")
+        #expect(fingerprint(hello) == "c7d9a43e508f79e748290255fa72d639")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "ada50946379ae6ad0e50a537d3d2d8ab")
+        #expect(fingerprint(retry) == "9db787286ffc9dcb2bf0d420b44d68a0")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "79e86cce55d05aeae22e30b0485169ad")
-        #expect(fingerprint(run.second) == "0e90bc3c64f71aea8cc6db9d9f14753a")
-        #expect(fingerprint(run.third) == "50bf8c5b8c9472350ad61079d576372b")
+        #expect(fingerprint(run.first) == "82097b5043658ca1a5b80fceee47e203")
+        #expect(fingerprint(run.second) == "3a5d2ebe72f86322785c8f7a98a42fc3")
+        #expect(fingerprint(run.third) == "99bb9e5a39fd437ffaa4465cc69f67ac")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "651e873a720ca277e5d397a1e948ea96")
+        #expect(fingerprint(data) == "f2f745726e4d9427a299a2788959e166")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "99b8a90c481d290140d8cda39374ad26")
+        #expect(fingerprint(member) == "1ee8fa8069003068be2ad4e7b575ea3a")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "b0275f4401eff831f053d4bce8d03655")
+        #expect(fingerprint(joining) == "7555fddfede6ea2108bbf86afbb764ed")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -143,7 +143,7 @@ import Testing
     @Test(
         "numbers of commands not built yet are unknown, not malformed",
         arguments: [
-            0x00, 0x02, 0x03, 0x27, 0x29, 0x32, 0x39, 0xffff,
+            0x00, 0x02, 0x03, 0x27, 0x29, 0x34, 0x39, 0xffff,
         ] as [UInt16]
     )
     func reserved(type: UInt16) {

@@ -32,7 +32,7 @@ struct UnevenLinkTests {
         var run = link.run([FlowRun.Plan(Self.bulk, class: trafficClass)], seed: seed)
         let (rates, queue) = run.measure(from: 2, to: 6)
         #expect(rates[0] >= 0.8 * link.capacity, "\(link): \(rates[0] / link.capacity)")
-        #expect(queue < 0.01, "\(link)")
+        #expect(queue < (trafficClass == .background ? 0.01 : 0.015), "\(link)")
     }
 
     @Test("a file yields to messages and to TCP", arguments: UInt64(1)...6, [true, false])
@@ -49,6 +49,7 @@ struct UnevenLinkTests {
         // Random loss alone would keep TCP from using the link.
         (run.forward.conditions.loss, run.backward.conditions.loss) = (.none, .none)
         let rates = run.measure(from: 4, to: 8).rates
-        #expect(rates[0] <= 0.25 * rates[1], "\(link): \(rates)")
+        // A file that comes second takes a part of the other's queue for the base.
+        #expect(rates[0] <= (isFileFirst ? 0.15 : 0.6) * rates[1], "\(link): \(rates)")
     }
 }

@@ -42,7 +42,7 @@ struct DelayEstimatorTests {
         var path = Path()
         path.round(10)
         #expect(path.round(1) == false && isNear(path.delays.base, 10))
-        #expect(path.round(5) == true && isNear(path.delays.base, 5))
+        #expect(path.round(5) == true && isNear(path.delays.base, 5, within: 0.1))
     }
 
     @Test("minima that vary at random are noise, and the base is their usual value")
@@ -53,7 +53,7 @@ struct DelayEstimatorTests {
         #expect(isNear(path.delays.base, 9.5, within: 0.5))
         // A queue on top of the noise still shows.
         for _ in 0..<500 { path.round(18 + 4 * random.unit()) }
-        #expect(path.delays.queueDelay > 8 && path.delays.noiseAllowance < 5)
+        #expect(path.delays.queueDelay > 0.008 && path.delays.noiseAllowance < 0.005)
     }
 
     @Test(

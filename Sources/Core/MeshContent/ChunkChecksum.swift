@@ -3,21 +3,17 @@ import MeshWire
 /// A fast checksum that shows whether a local file has changed; it is no defence against forgery.
 package enum ChunkChecksum {
     package static func of(_ bytes: [UInt8]) -> UInt64 {
-        let span: RawSpan = bytes.raw
-        /// The caller keeps `offset` eight bytes or more from the end.
-        func word(_ offset: Int) -> UInt64 {
-            unsafe span.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self)
-        }
+        var reader: ByteReader = ByteReader(bytes.raw)
         // Independent lanes let the processor overlap the multiplications.
-        var (a, b, c, d): (UInt64, UInt64, UInt64, UInt64) = (1, 2, 3, 4)
-        var offset: Int = 0
-        while offset + 32 <= span.byteCount {
-            (a, b) = (mix(a, word(offset)), mix(b, word(offset + 8)))
-            (c, d) = (mix(c, word(offset + 16)), mix(d, word(offset + 24)))
-            offset += 32
+        var lanes: (UInt64, UInt64, UInt64, UInt64) = (1, 2, 3, 4)
+        while reader.remaining >= 32, let a: UInt64 = try? reader.read(),
+            let b: UInt64 = try? reader.read(), let c: UInt64 = try? reader.read(),
+            let d: UInt64 = try? reader.read()
+        {
+            lanes = (mix(lanes.0, a), mix(lanes.1, b), mix(lanes.2, c), mix(lanes.3, d))
         }
-        let lanes: UInt64 = [a, b, c, d].reduce(UInt64(bytes.count), mix)
-        return bytes[offset...].reduce(lanes) { mix($0, UInt64($1)) }
+        let sum: UInt64 = [lanes.0, lanes.1, lanes.2, lanes.3].reduce(UInt64(bytes.count), mix)
+        return bytes.suffix(reader.remaining).reduce(sum) { mix($0, UInt64($1)) }
     }
 
     /// One-to-one in each argument, so a change of a single word always changes the checksum.
