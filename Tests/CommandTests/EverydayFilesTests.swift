@@ -89,6 +89,22 @@ struct EverydayFilesTests {
         #expect(try room[1].shell("cd in; cat $(cat ../list) | xargs") == names)
     }
 
+    @Test(
+        "the sender reads a file once to hash it, and once to serve it",
+        .enabled(if: getuid() == 0, "needs root")
+    )
+    func reads() throws {
+        let room = try Household(["ada", "bob"])
+        func bytesRead() throws -> Int {
+            let pid = try #require(room[0].shell("huddle status").firstMatch(of: /pid (\d+)/)?.1)
+            return try #require(Int(room[0].shell("awk '/^rchar/ { printf $2 }' /proc/\(pid)/io")))
+        }
+        let before = try bytesRead()
+        try room[0].shell("head -c 8000000 /dev/urandom >file; huddle send --no-wait file")
+        try room[1].eventually("huddle files get file")
+        #expect((16_000_000..<20_000_000).contains(try bytesRead() - before))
+    }
+
     @Test("the paths of open files are read by the command, because the node has other ones")
     func descriptors() throws {
         let room = try Household(["ada", "bob"])

@@ -195,6 +195,14 @@ package struct FileSharing: Sendable {
         }
     }
 
+    /// Whether this node serves an attachment from a file that it has verified.
+    package func isServing(_ attachment: Attachment) async -> Bool {
+        await node.withHub(of: session.key) { _, node in
+            node.engine.attachments.holding(attachment.content) == .all
+                && node.contents.external[attachment.content] is FileSource
+        }
+    }
+
     /// Serves an attachment again after a restart, if the source still has its content.
     package func serve(
         _ attachment: Attachment,

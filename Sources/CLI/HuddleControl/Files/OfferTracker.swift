@@ -138,6 +138,8 @@ final class OfferTracker {
         case .complete?:
             guard let path = records[offer]?.location else { break }
             Task {
+                // A new offer of this node may be on record by now, and needs no second hash.
+                guard await !sharing.isServing(offer.attachment) else { return }
                 do { try await seeder(sharing).serve(offer, from: path) } catch {
                     if offer.sender == node.id { fail(offer, error, on: owner) }
                 }
