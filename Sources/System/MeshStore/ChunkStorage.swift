@@ -84,10 +84,10 @@ extension ChunkStorage {
         return chunks
     }
 
-    /// All chunks in runs of 32 MiB, each divided between two threads.
+    /// All chunks in runs of 8 MiB, each divided between two threads; other tasks get a turn between runs.
     private var halvedRuns: [(first: Range<Int>, second: Range<Int>)] {
-        stride(from: 0, to: shape.chunks, by: 512).map { start in
-            let end: Int = min(start + 512, shape.chunks)
+        stride(from: 0, to: shape.chunks, by: 128).map { start in
+            let end: Int = min(start + 128, shape.chunks)
             return (start..<(start + end) / 2, (start + end) / 2..<end)
         }
     }
