@@ -60,7 +60,7 @@ struct NotificationTests {
             huddle down; huddle up --detach --loopback
             offer '<b>'; soon "grep -F \\"ada offers a file: &lt;b&gt; ['Accept', 'Decline']\\" shown"
             offer two; soon 'grep "ada offers 2 files" shown'
-            kill $!; wait $! || true; /usr/bin/python3 service.py >shown &
+            kill $!; wait $! || true; : >shown; /usr/bin/python3 service.py >shown &
             soon 'grep "ada offers 2 files" shown'
             press Accept; soon '[ -e "Downloads/Huddle/<b>" -a -e Downloads/Huddle/two ] && grep closed shown'
             offer three; soon 'grep "a file: three" shown'
