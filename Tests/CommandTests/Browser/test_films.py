@@ -133,12 +133,13 @@ class FilmTests(Case):
             "film.a.srt": ("[20][40]R&D,|at last\n[50][60]b\n[70][80]c\n", "R&D,\nat last"),
             "film.b.ass": (events + "{\\p1}m 0 0 l 9 0{\\p0}Come\\Nin.{too formal?}\n", "Come\nin."),
             "film.c.sub": ("{20}{40}One\n{50}{60}b\n{70}{80}c\n", "One"),
+            "film.e.srt": ("A title\n\n00:00:02,000 --> 00:00:04,000\nNo counter\n", "No counter"),
             "film.d.vtt": ("WEBVTT\n\nNOTE no\n\n00:02.000 --> 00:04.000\n<v Al>{a} &lt;b\n", "{a} <b"),
         }
         for name, (text, _) in files.items():
             (self.world.folder / name).write_text(text)
         guest = self.share(self.world.film("film.mp4", seconds=9, rate="10"))[1]
-        guest.wait("document.querySelectorAll('#subtitles option').length == 5")
+        guest.wait("document.querySelectorAll('#subtitles option').length == 6")
         for name, (_, shown) in files.items():
             guest.driver.find_element("xpath", f"//option[contains(., '{name}')]").click()
             guest.wait(f"{CAPTION} == {shown!r}")

@@ -30,7 +30,12 @@ final class SubtitleReader: Sendable {
             {
                 return cues
             }
-            return try Self.convert(text, as: Self.formats)
+            do { return try Self.convert(text, as: Self.formats) } catch {
+                // ffmpeg does not recognize SubRip that has a title or lacks its counters.
+                let cues: [SubtitleCue] = try Self.convert(text, as: "srt -f srt")
+                if cues.isEmpty { throw error }
+                return cues
+            }
         }
     }
 
