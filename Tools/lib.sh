@@ -171,9 +171,9 @@ prepare_python() {
 }
 
 # The quick build: an ordinary debug build. Line tables are enough for backtraces and profiles, and take
-# less time than full debug information. Only editors need the index.
+# less time than full debug information. SwiftPM needs the index to discover tests.
 line_tables=(-debug-info-format none -Xswiftc -gline-tables-only)
-quick_build=(swift build --disable-index-store "${line_tables[@]}")
+quick_build=(swift build "${line_tables[@]}")
 
 # The checked build, for tests and sweeps: see Package.swift.
 checked_flags=(-c release -debug-info-format none -Xswiftc -enable-testing)
