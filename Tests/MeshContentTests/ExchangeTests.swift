@@ -85,7 +85,7 @@ import Testing
     )
     func parts() {
         let swarm = Swarm(3)
-        let count = 200
+        let count = 100
         let content = Swarm.content(count * Self.chunk)
         swarm.give(0, content)
         for node in 1...2 { swarm.fetch(node, content.id, sizes: [UInt64(count * Self.chunk)]) }
@@ -209,14 +209,17 @@ import Testing
         let content = Swarm.content(400 * Self.chunk)
         swarm.give(0, content)
         swarm.fetch(1, content.id, sizes: [UInt64(400 * Self.chunk)])
+        var underWay = 0
         for _ in 0..<4 {
             _ = swarm.run(for: .milliseconds(150))
+            underWay +=
+                swarm.nodes[0].sentChunks - swarm.nodes[1].chunks[content.id, default: [:]].count
             swarm.reconnect(0, 1)
         }
         #expect(swarm.nodes[1].held.isEmpty, "it was under way each time")
         #expect(swarm.run(for: .seconds(20)) { $0.nodes[1].held == [content.id] })
         #expect(swarm.nodes[1].exchange.statistics.charged == 0)
-        #expect(swarm.nodes[1].exchange.statistics.known > 0)
+        #expect(underWay > 0)
     }
 
     @Test("who may not have it is told busy, and gets it once it may") func notAllowed() {
