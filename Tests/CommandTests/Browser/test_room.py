@@ -104,6 +104,18 @@ class RoomTests(Case):
         ]:
             self.assertEqual(fetch(url + f"files/{file}", headers=headers)[::2], expected, headers)
 
+    def test_a_folder_that_has_lost_a_file_gives_no_archive(self):
+        ada = User(self.world, "ada").up()
+        (ada.home / "album").mkdir()
+        for name in "ab":
+            (ada.home / "album" / name).write_text(name)
+        ada.run("send", "album", "--no-wait")
+        owner = Browser(self.world, ada.web().links["url"])
+        link = owner.element("[aria-label='Download album']").get_attribute("href")
+        self.assertEqual(fetch(link)[0], 200)
+        (ada.home / "album/b").unlink()
+        self.assertEqual(fetch(link)[0], 410)
+
     def test_downloads_are_streamed_from_the_member_who_has_them(self):
         ada = User(self.world, "ada").up()
         bob, url = User(self.world, "bob").join(ada), join(ada.web().links["guestURL"], "Bo")

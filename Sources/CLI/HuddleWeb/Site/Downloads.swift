@@ -14,6 +14,10 @@ extension HTTPResponse {
         else { throw HTTPError(409, "that file has not been received") }
         guard info.files == nil else {
             let folder: FileSource = try FileSource(path)
+            // What was unreadable when the folder was sent is no part of the offer.
+            guard folder.fileCount ?? 0 >= info.files ?? 0,
+                folder.unreadable.isEmpty || folder.shape.size == info.bytes
+            else { throw HTTPError(410, "some files of that folder are gone or cannot be read") }
             try self.init(folder: info.name) { offset in
                 let (chunk, start) = Int(offset).quotientAndRemainder(
                     dividingBy: ContentLimits.chunkBytes
