@@ -34,7 +34,7 @@ final class ContentStore {
     var errors: [ContentID: ContentSourceError] = [:]
 
     /// The number of open streams that use each cache in ``external``.
-    var streamCounts: [ContentID: Int] = [:]
+    private var streamCounts: [ContentID: Int] = [:]
     private let arrivals: BatchQueue<Arrival, Receipt> = BatchQueue(
         work: { ContentStore.verify($0.part, into: $0.file) },
         finish: { arrival, receipt, node in node.contents.finish(arrival, receipt, on: node) }
@@ -53,6 +53,19 @@ final class ContentStore {
             files[stored.id] = LazyContentFile(stored.file, in: node.configuration.places.contents)
         }
         node.handle(.attachment(.pin(stored.id, stored.tree)))
+    }
+
+    /// Counts a stream that reads from a content's cache; a new cache starts at zero.
+    func retainCache(of content: ContentID, isNew: Bool) {
+        streamCounts[content] = (isNew ? 0 : streamCounts[content] ?? 0) + 1
+    }
+
+    /// Ends one ``retainCache(of:isNew:)``; the last one stops the fetch and frees the cache.
+    func releaseCache(of content: ContentID, on node: isolated Node) {
+        streamCounts[content]? -= 1
+        guard streamCounts[content] == 0 else { return }
+        (external[content], streamCounts[content]) = (nil, nil)
+        node.handle(.attachment(.storageFailed(content)))
     }
 
     func removeAll() { (files, external, errors, streamCounts) = ([:], [:], [:], [:]) }

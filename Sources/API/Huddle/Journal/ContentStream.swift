@@ -29,12 +29,7 @@ package struct ContentStream: Sendable {
     package func close() async { await close(on: node) }
 
     private func close(on node: isolated Node) {
-        guard isCurrent(on: node) else { return }
-        let content: ContentID = attachment.content
-        node.contents.streamCounts[content]? -= 1
-        guard node.contents.streamCounts[content] == 0 else { return }
-        node.contents.external[content] = nil
-        node.handle(.attachment(.storageFailed(content)))
+        if isCurrent(on: node) { node.contents.releaseCache(of: attachment.content, on: node) }
     }
 
     private func isCurrent(on node: isolated Node) -> Bool {

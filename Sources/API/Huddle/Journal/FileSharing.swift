@@ -250,9 +250,11 @@ package struct FileSharing: Sendable {
         var storage: (any ChunkStorage)? = node.contents.external[content]
         if !(storage is StreamCache || storage is FileSource) {
             fetch(attachment, into: cache, .streaming(0..<readAhead, reader: node.id), on: node)
-            (storage, node.contents.streamCounts[content]) = (cache, nil)
+            storage = cache
         }
-        if storage is StreamCache { node.contents.streamCounts[content, default: 0] += 1 }
+        if let used = storage as? StreamCache {
+            node.contents.retainCache(of: content, isNew: used === cache)
+        }
         return ContentStream(
             attachment: attachment,
             storage: storage ?? cache,
