@@ -25,6 +25,7 @@ extension Node {
         }
         guard isRoomChanged else { return }
         publishHosts()
+        for hub in registry.hubs { hub.publishAttachments() }
         for hub in registry.hubs where !hub.participation.playback.subscribers.isEmpty {
             PlaybackPort(session: hub.key, node: self).view(on: self).map {
                 hub.participation.playback.send($0)

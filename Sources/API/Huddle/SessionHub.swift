@@ -68,6 +68,8 @@ final class SessionHub {
     /// The number of queues at which the unused ones are removed next.
     private var queueLimit: Int = 1024
     private var previousLocal: ParticipantID?
+    /// Set while ``attachments`` has changes that are not published: whether those are additions.
+    private var unpublishedAreAdditions: Bool?
     private let scheduler: ReadScheduler
 
     init(_ key: SessionKey, scheduler: ReadScheduler) {
@@ -182,12 +184,12 @@ final class SessionHub {
             participation.log.send(.confirmed(entry))
         case .logRolledBack(_, let records): rollBack(records.map { LogEntry($0).id })
         case .attachmentAdded(_, let record):
+            willChangeAttachments(byAdding: true)
             attachments.append(Attachment(record, of: id))
-            participation.attachments.send(attachments)
             participation.journal.send(.added(Attachment(record, of: id)))
         case .attachmentRemoved(_, let removed):
+            willChangeAttachments(byAdding: false)
             attachments.removeAll { $0.id == removed }
-            participation.attachments.send(attachments)
             participation.journal.send(.removed(removed))
         case .activityChanged(_, let activity):
             info?.activity = SessionActivity(activity)
@@ -202,6 +204,16 @@ final class SessionHub {
         }
     }
 
+    /// Publishes one list for a run of additions or removals, because each list is a copy.
+    func publishAttachments() {
+        if unpublishedAreAdditions.take() != nil { participation.attachments.send(attachments) }
+    }
+
+    private func willChangeAttachments(byAdding isAdding: Bool) {
+        if unpublishedAreAdditions != isAdding { publishAttachments() }
+        unpublishedAreAdditions = isAdding
+    }
+
     func rollBack(_ entries: [LogEntry.ID]) {
         participation.pendingEntries.removeAll { entries.contains($0.id) }
         participation.log.send(.rolledBack(entries))
@@ -209,6 +221,7 @@ final class SessionHub {
 
     /// Ends the local participation; raw message readers continue after a later join.
     func invalidate(_ reason: GroupSessionError) {
+        publishAttachments()
         invalidation = reason
         participation.events.send(.invalidated(reason))
         liveParticipation = end == nil ? Participation() : nil

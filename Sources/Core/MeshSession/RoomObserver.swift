@@ -38,15 +38,18 @@ struct RecentEvents: Sendable {
 
     private var entries = [Entry(position: .zero)]
     private var byteCount = 0
+    /// One entry can have many events.
+    private var eventCount: Int = 0
 
     /// Opens the entry at `position`; what is appended belongs to it.
     mutating func begin(at position: Position) {
         if entries.last?.position != position { entries.append(Entry(position: position)) }
         guard
-            entries.count > 2 * SessionLimits.recentEntries
+            max(entries.count, eventCount) > 2 * SessionLimits.recentEntries
                 || byteCount > SessionLimits.recentBytes
         else { return }
         entries.removeFirst(entries.count / 2)
+        eventCount = entries.reduce(0) { $0 + $1.events.count }
         byteCount = entries.reduce(0) { sum, entry in
             entry.events.reduce(sum) { $0 + $1.byteCount }
         }
@@ -55,6 +58,7 @@ struct RecentEvents: Sendable {
     mutating func append(_ event: RoomEvent) {
         precondition(!entries.isEmpty, "an entry was begun before it has events")
         byteCount += event.byteCount
+        eventCount += 1
         entries[entries.count - 1].events.append(event)
     }
 
@@ -67,6 +71,7 @@ struct RecentEvents: Sendable {
     mutating func removeAll() {
         entries = []
         byteCount = 0
+        eventCount = 0
     }
 }
 
