@@ -10,7 +10,7 @@ import Testing
 extension Node {
     /// Whether no byte of any attachment is here.
     fileprivate var keepsNothing: Bool {
-        engine.attachments.known.isEmpty && contents.files.isEmpty
+        driver.engine.attachments.known.isEmpty && contents.files.isEmpty
     }
 }
 
@@ -283,6 +283,6 @@ struct JournalTests {
 
 extension Node {
     fileprivate func holds(_ content: ContentID) -> Bool {
-        engine.attachments.holding(content) == .all
+        driver.engine.attachments.holding(content) == .all
     }
 }

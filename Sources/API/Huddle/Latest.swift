@@ -62,9 +62,10 @@ public struct Latest: Sendable {
 
     private func values(on node: isolated Node) -> [(participant: Participant, value: [UInt8])] {
         node.participants(of: session).compactMap { participant in
-            node.engine.messaging.latest(name, of: participant.participantID, in: session.id).map {
-                (participant, $0)
-            }
+            node.driver.engine.messaging.latest(name, of: participant.participantID, in: session.id)
+                .map {
+                    (participant, $0)
+                }
         }
     }
 }

@@ -36,7 +36,7 @@ extension Node {
         expected: SessionID
     ) async throws(HuddleError) -> (session: Session, isNew: Bool) {
         guard !isStopped else { throw .stopped }
-        guard case .joined = phase else { throw .noRoom }
+        guard case .joined = lifeCycle.phase else { throw .noRoom }
         let blueprint = SessionBlueprint(
             activity: activity,
             lifetime: options.endsWhenInitiatorLeaves ? .endsWhenInitiatorLeaves : .untilEmpty,
@@ -45,7 +45,7 @@ extension Node {
             expected: expected
         )
         let key: SessionKey = key(of: newSessionID())
-        let limit: Duration = .seconds(5) + engine.messaging.roundTrip * 4
+        let limit: Duration = .seconds(5) + driver.engine.messaging.roundTrip * 4
         let result = try await submit(.startSession(blueprint), session: key, within: limit)
             .result
         guard case .merged(let other) = result else { return (Session(key, node: self), true) }
@@ -69,9 +69,9 @@ extension Node {
     func localParticipantID(of session: SessionKey) -> ParticipantID? {
         if let participant = localParticipant(of: session) { return participant.participantID }
         guard isCurrent(session.membership) else { return nil }
-        return engine.room?.participantID(
+        return driver.engine.room?.participantID(
             session: session.id,
-            process: engine.process,
+            process: driver.engine.process,
             nonce: nonce(of: session)
         )
     }

@@ -6,9 +6,8 @@ import MeshNet
 import MeshSession
 import MeshTransport
 import MeshWire
-import Synchronization
 
-// Step 5 of the run loop: hands the engine's events to whoever waits or listens.
+// Hands the engine's events to whoever waits or listens.
 
 extension Node {
     /// Passes on the events that wait now; those that this causes wait for the next poll.
@@ -39,7 +38,7 @@ extension Node {
         case .attachment(let event): contents.handle(event, on: self)
         case .roomPhase(let phase): enter(phase)
         case .roomRecord(let record):
-            if !record.name.isEmpty { roomName = record.name }
+            if !record.name.isEmpty { stay.roomName = record.name }
             storage.save(record, name: currentRoomName)
         case .store(let write):
             storage.write(write) { [weak self, loop] isStored in
@@ -49,8 +48,8 @@ extension Node {
             }
         case .audit(let event): eventLog?.record(event, on: self)
         case .view(let summary):
-            let wasSuspended = view?.suspension != nil
-            view = summary
+            let wasSuspended = stay.view?.suspension != nil
+            stay.view = summary
             if wasSuspended != (summary.suspension != nil) {
                 for hub in registry.hubs where hub.participation.local != nil {
                     hub.participation.events.send(wasSuspended ? .back : .away)
@@ -63,15 +62,15 @@ extension Node {
                 for hub in registry.hubs { submitOwedCommand(of: hub) }
             }
         case .room(let event): hear(event)
-        case .clock(let map): sharedClock.withLock { $0 = map }
+        case .clock(let map): observers.sharedClock = map
         case .inviteUsed(let node, let slot):
             tell(.inviteUsed(slot: Int(slot), by: node))
         case .inviteBurned(let slot, let reason):
             tell(.inviteBurned(slot: Int(slot), reason: Self.words(reason)))
         case .peer(let node, let change):
-            if case .connected(let address) = change { note(address, of: node) }
-            if case .migrated(let path) = change { note(path.remote, of: node) }
-            peerChanges.send((node, change))
+            if case .connected(let address) = change { driver.note(address, of: node) }
+            if case .migrated(let path) = change { driver.note(path.remote, of: node) }
+            observers.peerChanges.send((node, change))
             eventLog?.record(change, of: node, on: self)
         case .merged(let report): tell(.merged(MergeSummary(report)))
         case .versionMismatch(let mismatch): eventLog?.record(mismatch)
@@ -80,7 +79,7 @@ extension Node {
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
             .joinFailed(let request, _), .invitedBack(let request, _), .removed(let request, _),
             .left(let request), .completed(let request, _), .readReady(let request, _):
-            requests.answer(request, with: event)
+            driver.answer(request, with: event)
         }
     }
 
@@ -89,7 +88,7 @@ extension Node {
         case .received(let batch): registry[batch.session].receive(batch, on: self)
         case .accepted(let request), .failed(let request, _), .continued(let request),
             .finished(let request, _), .state(let request, _), .moveAnswered(let request, _):
-            requests.answer(request, with: .messaging(event))
+            driver.answer(request, with: .messaging(event))
         case .undelivered(let observer, let report, let count):
             (observer as? FailureSink)?.log.record(report, messages: count)
         case .blocked(let stream):
@@ -104,7 +103,7 @@ extension Node {
             notices.show(payload, from: participant(sender), on: self)
         case .missedMessages(let session):
             registry[session].participation.events.send(.away)
-            if view?.suspension == nil { registry[session].participation.events.send(.back) }
+            if stay.view?.suspension == nil { registry[session].participation.events.send(.back) }
         case .drainWanted(let session):
             for (_, queue) in registry[session].queues { queue.update { $0.reportUntilDrained() } }
         case .covered(let session, let cut):
@@ -124,13 +123,12 @@ extension Node {
     }
 
     private func enter(_ phase: RoomPhase) {
-        self.phase = phase
-        if phase != .connecting { entering = nil }
+        lifeCycle.didReach(phase)
         switch phase {
         case .joined: joinSharedSession()
         case .left(let exit):
             if exit == .evicted, let record = storage.record {
-                storage.save(record, name: roomName, isEvicted: true)
+                storage.save(record, name: stay.roomName, isEvicted: true)
                 storage.closeDatabase()
             }
             tell(.left)
@@ -142,9 +140,9 @@ extension Node {
 
     /// Ends everything that belongs to the room, so that its handles are inert from here on.
     private func endMembership(_ reason: GroupSessionError) {
-        (view, storage.record, formerOffers) = (nil, nil, nil)
+        (stay.view, storage.record) = (nil, nil)
         end(nil, reason)
-        exchange(&scope, with: MembershipScope()).finish()
+        exchange(&stay, with: Membership()).finish()
         memberships.advance()
     }
 
@@ -164,7 +162,7 @@ extension Node {
                     slot: session.slot,
                     activity: SessionActivity(session.activity),
                     initiator: session.initiator.nodeID,
-                    isLocallyInitiated: session.initiator == engine.process
+                    isLocallyInitiated: session.initiator == driver.engine.process
                 ),
                 on: self
             )
@@ -195,17 +193,9 @@ extension Node {
     }
 
     private func tell(_ update: RoomUpdate) {
-        roomUpdates.send(update)
-        scope.updates.send(update)
+        observers.roomUpdates.send(update)
+        stay.updates.send(update)
         eventLog?.record(update, on: self)
-    }
-
-    private func note(_ address: SocketAddress, of node: NodeID) {
-        var known = addresses[node] ?? []
-        known.removeAll { $0 == address }
-        known.append(address)
-        // A roaming node changes its address now and then; old ones are of no use.
-        addresses[node] = known.suffix(8)
     }
 
     private static func words(_ reason: BurnReason) -> String {

@@ -17,8 +17,8 @@ extension Node {
 
     /// What runs in the slot of which the room has one, and whether this process started it.
     package func slotActivity() -> (activity: SessionActivity, isLocallyInitiated: Bool)? {
-        engine.room?.session(inSlot: Self.activitySlot).map { session in
-            (SessionActivity(session.activity), session.initiator == engine.process)
+        driver.engine.room?.session(inSlot: Self.activitySlot).map { session in
+            (SessionActivity(session.activity), session.initiator == driver.engine.process)
         }
     }
 
@@ -31,7 +31,7 @@ extension Node {
             participantID: id,
             node: self.id,
             profile: profile,
-            person: engine.person.map(PersonKey.init),
+            person: driver.engine.person.map(PersonKey.init),
             number: 0,
             isPresent: true,
             isNearbyWithLocalParticipant: true

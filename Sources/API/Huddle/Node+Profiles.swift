@@ -20,8 +20,7 @@ extension Node {
                 "a name must be at most \(Profile.nameBytes) bytes of UTF-8"
             )
         }
-        try limiters.profile.take("profile changes", now: instant)
-        self.profile = profile
+        try profiles.setOwn(profile, now: instant)
         let shown = profile.inner
         do {
             _ = try await committed(within: .seconds(20)) { .setProfile($0, shown) }
@@ -33,7 +32,7 @@ extension Node {
     }
 
     func shown(_ process: ProcessID) -> ProfileCache.Verified {
-        profiles.profile(of: process, in: engine)
+        profiles.profile(of: process, in: driver.engine)
     }
 
     /// A member shows something else: all that it takes part in hears of it.

@@ -8,19 +8,21 @@ extension Node {
     static let dismissalTimeout: Duration = .seconds(2)
 
     /// Whether the node is running and in a room.
-    var isMember: Bool { !isStopped && phase == .joined }
+    var isMember: Bool { !isStopped && lifeCycle.phase == .joined }
 
     /// The member that asked this node to leave its last room.
-    var dismissedBy: NodeID? { engine.dismissedBy }
+    var dismissedBy: NodeID? { driver.engine.dismissedBy }
 
-    func isConnected(to node: NodeID) -> Bool { engine.isConnected(to: node) }
+    func isConnected(to node: NodeID) -> Bool { driver.engine.isConnected(to: node) }
 
     /// Asks this node's programs to leave the room, and waits until they have.
     func dismissPrograms() async {
-        guard !engine.connectedPrograms.isEmpty else { return }
+        guard !driver.engine.connectedPrograms.isEmpty else { return }
         handle(.dismissPrograms)
         let deadline: Instant = instant + Self.dismissalTimeout
-        while !engine.connectedPrograms.isEmpty, instant < deadline, !isStopped, !Task.isCancelled {
+        while !driver.engine.connectedPrograms.isEmpty, instant < deadline, !isStopped,
+            !Task.isCancelled
+        {
             await loop.sleep(for: .milliseconds(5))
         }
     }

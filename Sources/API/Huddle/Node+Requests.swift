@@ -1,5 +1,4 @@
 import MeshNet
-import Synchronization
 import MeshMessaging
 import MeshConsensus
 import MeshEngine
@@ -38,7 +37,7 @@ extension Node {
     }
 
     /// A number no other request has.
-    nonisolated func takeRequest() -> RequestID { lastRequest.add(1, ordering: .relaxed).newValue }
+    nonisolated func takeRequest() -> RequestID { sends.takeRequest() }
 
     func wait(
         for request: RequestID,
@@ -46,13 +45,9 @@ extension Node {
         after command: MeshEngine.Command
     ) async -> Event? {
         await withCheckedContinuation { continuation in
-            requests[request] = .task(continuation)
-            if let timeout, !timers.isEmpty {
-                requests.limit(request, to: loop.turnInstant + timeout)
-                loop.arm(timers[4], at: requests.nextDeadline)
-            }
+            driver.addWaiter(.task(continuation), for: request, timeout: timeout)
             handle(command)
-            if timers.isEmpty { requests.answer(request, with: nil) }
+            if !driver.isRunning { driver.answer(request, with: nil) }
         }
     }
 
@@ -94,37 +89,13 @@ extension Node {
         if let error { throw error }
     }
 
-    /// Passes the queued sends to the engine.
-    func takeSends() {
-        sends.take(into: &takenSends)
-        while !takenSends.isEmpty {
-            let sink: FailureSink? =
-                takenSends[0].message.channel.lane == .fast
-                ? nil : takenSends[0].failures ?? registry[takenSends[0].session].failureSink
-            isDirty = true
-            if takenSends[0].advance > 0 {
-                let unattended = Unattended(allowance: takenSends[0].advance, observer: sink)
-                engine.post(&takenSends[0].message, unattended, now: loop.turnInstant)
-                takenSends.dropFirst()
-                continue
-            }
-            let submission: Submission = takenSends.removeFirst()
-            let request: RequestID = submission.task?.request ?? takeRequest()
-            requests[request] = .send(SendTracker(submission, failures: sink, queue: sends))
-            engine.handle(
-                .command(.messaging(.send(request, submission.message))),
-                now: loop.turnInstant
-            )
-        }
-    }
-
     private func cancel(_ request: RequestID) {
         // Whether a send is withdrawn depends on whether the engine has accepted it.
-        if !timers.isEmpty { endTurn() }
-        guard case .send(let tracker) = requests[request] else {
-            return requests.answer(request, with: nil)
+        if driver.isRunning { endTurn() }
+        guard case .send(let tracker) = driver.waiter(for: request) else {
+            return driver.answer(request, with: nil)
         }
-        let (unconfirmed, hasLeft) = engine.messaging.progress(of: request)
+        let (unconfirmed, hasLeft) = driver.engine.messaging.progress(of: request)
         if tracker.cancel(unconfirmed: unconfirmed, hasLeft: hasLeft) {
             handle(.messaging(.cancel(request)))
         }
@@ -133,18 +104,14 @@ extension Node {
     /// Ends every wait and every sequence, when the node stops.
     func abandonAll() {
         takeSends()
-        requests.abandonAll()
-        engine.messaging.abandon()
-        for case .messaging(let event) in engine.events.removeAll() {
+        driver.abandonRequests()
+        for case .messaging(let event) in driver.engine.events.removeAll() {
             if case .undelivered = event { dispatch(event) }
         }
         registry.close()
-        roomUpdates.finish()
-        peerChanges.finish()
-        scope.finish()
+        observers.finish()
+        stay.finish()
         eventLog?.finish()
-        sharedClock.withLock { $0 = nil }
-        notices.broadcast.finish()
         contents.removeAll()
     }
 

@@ -10,19 +10,22 @@ package import MeshWire
 extension Node {
     /// The room's name: what its founder wrote into the shared session, or what was stored.
     var currentRoomName: String {
-        let shared = engine.room?.session(.shared)
+        let shared = driver.engine.room?.session(.shared)
         let text = shared.flatMap { String(validating: $0.activity.payload, as: UTF8.self) }
-        return text ?? roomName
+        return text ?? stay.roomName
     }
 
     package var members: [Member] {
-        let leader = view?.leader
-        let revoked: Set<NodeID> = engine.roster?.revoked ?? []
-        let listed = (engine.room?.members ?? []).filter { !revoked.contains($0.process.nodeID) }
+        let leader = stay.view?.leader
+        let revoked: Set<NodeID> = driver.engine.roster?.revoked ?? []
+        let listed = (driver.engine.room?.members ?? []).filter {
+            !revoked.contains($0.process.nodeID)
+        }
         let members = listed.map { member in
             let node: NodeID = member.process.nodeID
             // A recovered state still lists the processes from before the restart.
-            let isLocal: Bool = engine.isRecovering ? node == id : member.process == engine.process
+            let isLocal: Bool =
+                driver.engine.isRecovering ? node == id : member.process == driver.engine.process
             let isPresent: Bool = countsAsPresent(member, isLocal: isLocal)
             return Member(
                 node: node,
@@ -30,7 +33,7 @@ extension Node {
                 isPresent: isPresent,
                 isLeader: member.process == leader && isPresent,
                 isLocal: isLocal,
-                owner: engine.roster?.owners[node],
+                owner: driver.engine.roster?.owners[node],
                 hasTemporaryKey: member.process.kind == .temporary
             )
         }
@@ -38,16 +41,16 @@ extension Node {
     }
 
     /// The permanent keys that may connect, whether or not they are listed in ``members``.
-    package var admittedKeys: [NodeID] { engine.roster?.permanentMembers ?? [] }
+    package var admittedKeys: [NodeID] { driver.engine.roster?.permanentMembers ?? [] }
 
     /// The keys that were removed from the room, and their programs.
-    package var revokedKeys: Set<NodeID> { engine.roster?.revoked ?? [] }
+    package var revokedKeys: Set<NodeID> { driver.engine.roster?.revoked ?? [] }
 
     /// The node that let in each present or recent program.
-    package var programOwners: [NodeID: NodeID] { engine.roster?.owners ?? [:] }
+    package var programOwners: [NodeID: NodeID] { driver.engine.roster?.owners ?? [:] }
 
     /// Whether the room's secret alone admits a key, as in a room stored in format 1.
-    package var admitsAnyKey: Bool { engine.roster?.isOpen == true }
+    package var admitsAnyKey: Bool { driver.engine.roster?.isOpen == true }
 
     /// Limits the room to the keys that this node knows; any removal does that, so this removes no key.
     package func closeRoster() async throws(HuddleError) {
@@ -55,7 +58,7 @@ extension Node {
     }
 
     func remove(_ member: NodeID) async throws(HuddleError) {
-        guard case .joined = phase else { throw .noRoom }
+        guard case .joined = lifeCycle.phase else { throw .noRoom }
         guard member != id else {
             throw HuddleError(
                 .refused,
@@ -82,15 +85,15 @@ extension Node {
         )
     }
 
-    var roomView: RoomView? { view.map(RoomView.init) }
+    var roomView: RoomView? { stay.view.map(RoomView.init) }
 
     // MARK: Conflicts
 
     var conflicts: [Conflict] {
-        (engine.room?.conflicts.conflicts ?? []).map(Conflict.init)
+        (driver.engine.room?.conflicts.conflicts ?? []).map(Conflict.init)
     }
 
-    var unlistedConflicts: Int { Int(engine.room?.conflicts.unlisted ?? 0) }
+    var unlistedConflicts: Int { Int(driver.engine.room?.conflicts.unlisted ?? 0) }
 
     func acknowledge(
         _ session: SessionID,
@@ -107,7 +110,7 @@ extension Node {
 
     /// The updates of this room and of later ones, until the node stops.
     package func updates() -> MailboxSequence<RoomUpdate> {
-        roomUpdates.subscribe()
+        observers.roomUpdates.subscribe()
     }
 
     // MARK: Invitations
@@ -134,7 +137,7 @@ extension Node {
         }
     }
 
-    package var invites: [Invite] { engine.invites.map(describe) }
+    package var invites: [Invite] { driver.engine.invites.map(describe) }
 
     package func closeInvites(slot: Int? = nil) {
         handle(.closeInvites(slot: slot.map { UInt8(clamping: $0) }))
@@ -145,15 +148,15 @@ extension Node {
 
     /// The connected nodes that have these addresses.
     package func peers(at addresses: [SocketAddress]) -> [NodeID] {
-        addresses.compactMap { engine.node(at: $0) }
+        addresses.compactMap { driver.engine.node(at: $0) }
     }
 
     /// Supplements multicast during a join, until the task is cancelled.
     func probeNeighbors() async {
-        guard discovery != nil, host != nil else { return }
+        guard driver.network.discovery != nil, driver.network.host != nil else { return }
         await loop.sleep(for: .milliseconds(300))
         while !Task.isCancelled {
-            handle(.probe(host?.neighbors(port: configuration.discoveryPort) ?? []))
+            handle(.probe(driver.network.host?.neighbors(port: configuration.discoveryPort) ?? []))
             await loop.sleep(for: .seconds(1))
         }
     }
@@ -164,8 +167,11 @@ extension Node {
             secret: invite.link.secret,
             isSingleUse: invite.link.isSingleUse,
             inviter: invite.link.inviter,
-            addresses: host?.advertised(port: port)
-                ?? [socket.simulatedAddress ?? SocketAddress(127, 0, 0, 1, port: port)]
+            addresses: driver.network.host?.advertised(port: port)
+                ?? [
+                    driver.network.socket.simulatedAddress
+                        ?? SocketAddress(127, 0, 0, 1, port: port)
+                ]
         )
         return Invite(
             code: invite.code.text,
@@ -180,11 +186,11 @@ extension Node {
 
     /// The rule of the room that the node is in.
     var partitionPolicy: PartitionPolicy {
-        engine.policy.map(PartitionPolicy.init) ?? .available
+        driver.engine.policy.map(PartitionPolicy.init) ?? .available
     }
 
     func adoptPrimary() throws(HuddleError) {
-        guard case .joined = phase else { throw .noRoom }
+        guard case .joined = lifeCycle.phase else { throw .noRoom }
         handle(.adoptPrimary)
     }
 
@@ -218,7 +224,7 @@ extension Node {
     package func noteDamage(_ message: String) { storage.note(message) }
 
     /// Whether this node has no vote of its own, because its stored state may be outdated.
-    package var isStale: Bool { engine.isStale }
+    package var isStale: Bool { driver.engine.isStale }
 
     /// Saves the room's record again if that failed, and restores deleted files.
     package func repairStorage() { storage.repair() }

@@ -12,14 +12,14 @@ extension Node {
     static let sharedSessionName = "room"
 
     var sessions: [Session] {
-        let sessions = engine.room?.sessions ?? []
+        let sessions = driver.engine.room?.sessions ?? []
         return sessions.sorted { $0.startedAt < $1.startedAt }.map {
             Session(id: $0.id, node: self)
         }
     }
 
     func newSessionID() -> SessionID {
-        secrets.identifier()
+        driver.newIdentifier()
     }
 
     func startSession(
@@ -45,7 +45,7 @@ extension Node {
             )
         }
         let key: SessionKey = SessionKey(id: SessionID(standing: name), membership: membership)
-        let payload: [UInt8] = key.id == .shared ? Array(roomName.utf8) : []
+        let payload: [UInt8] = key.id == .shared ? Array(stay.roomName.utf8) : []
         let blueprint = SessionBlueprint(
             activity: Activity(identifier: "huddle.\(name)", payload: payload),
             options: options
@@ -74,9 +74,10 @@ extension Node {
 
     /// Begins to join the session that every member is in, unless that is done or under way.
     func joinSharedSession() {
-        guard phase == .joined, !isStopped, !scope.hasJoinedSharedSession, scope.sharedJoin == nil
+        guard lifeCycle.phase == .joined, !isStopped, !stay.hasJoinedSharedSession,
+            stay.sharedJoin == nil
         else { return }
-        scope.sharedJoin = Task { [membership, firstView = view] in
+        stay.sharedJoin = Task { [membership, firstView = stay.view] in
             var failure: HuddleError?
             do throws(HuddleError) {
                 _ = try await standingSession(Self.sharedSessionName, in: membership)
@@ -84,13 +85,13 @@ extension Node {
                 failure = error
             }
             guard isCurrent(membership) else { return }
-            (scope.sharedJoin, scope.hasJoinedSharedSession) = (nil, failure == nil)
+            (stay.sharedJoin, stay.hasJoinedSharedSession) = (nil, failure == nil)
             // After other failures, the next usable view brings another attempt.
-            if failure?.kind == .timedOut || view != firstView { joinSharedSession() }
+            if failure?.kind == .timedOut || stay.view != firstView { joinSharedSession() }
         }
     }
 
-    package func waitForSharedSession() async { await scope.sharedJoin?.value }
+    package func waitForSharedSession() async { await stay.sharedJoin?.value }
 
     @discardableResult
     func joinSession(
@@ -142,7 +143,7 @@ extension Node {
 
     /// Submits the leave or end that the room could not take earlier, if it may now.
     func submitOwedCommand(of hub: SessionHub) {
-        guard let command = hub.participation.owedCommand, let view, view.isUsable,
+        guard let command = hub.participation.owedCommand, let view = stay.view, view.isUsable,
             view.isPrimary || !command.demandsPrimary
         else { return }
         handle(.submit(takeRequest(), command, session: hub.id, level: .majority))
@@ -155,7 +156,7 @@ extension Node {
     }
 
     func localParticipant(of session: SessionKey) -> Participant? {
-        state(of: session)?.participant(of: engine.process).map(participant)
+        state(of: session)?.participant(of: driver.engine.process).map(participant)
     }
 
     func lead(of session: SessionKey) -> Participant? {
@@ -179,14 +180,13 @@ extension Node {
 
     /// Whether a process is this one, or its current path leads through a network of this machine.
     private func isNearby(_ process: ProcessID) -> Bool {
-        guard process != engine.process else { return true }
-        guard let address = addresses[process.nodeID]?.last else { return false }
-        return networks.contain(address, now: loop.turnInstant)
+        guard process != driver.engine.process else { return true }
+        return driver.isNearby(process.nodeID)
     }
 
     /// The kind of activity of a session; `nil` if there is no such session.
     package func activity(of session: SessionID) -> String? {
-        engine.room?.session(session)?.activity.identifier
+        driver.engine.room?.session(session)?.activity.identifier
     }
 }
 

@@ -56,17 +56,17 @@ extension Node {
 
     /// A datagram came from the simulated network.
     package func receive(_ datagram: RawSpan, from sender: SocketAddress) {
-        guard !timers.isEmpty else { return }
-        take(datagram, on: NetworkPath(sender), isDiscovery: false, now: loop.turnInstant)
+        guard driver.isRunning else { return }
+        driver.receive(datagram, from: sender)
     }
 
     /// What is under way; `digests` asks for the state's digest too, which takes a moment.
     package func progress(digests: Bool) -> NodeProgress {
         NodeProgress(
-            requests: requests.counts.commands,
-            messages: requests.counts.sends,
-            isEntering: entering != nil,
-            epoch: view?.isUsable == true ? view?.epoch : nil,
+            requests: driver.requestCounts.commands,
+            messages: driver.requestCounts.sends,
+            isEntering: entry != nil,
+            epoch: stay.view?.isUsable == true ? stay.view?.epoch : nil,
             state: digests ? stateDigest : nil
         )
     }

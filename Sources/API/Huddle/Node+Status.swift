@@ -10,14 +10,14 @@ package import MeshWire
 
 extension Node {
     /// The engine's state in figures.
-    package var status: EngineStatus { engine.status }
+    package var status: EngineStatus { driver.engine.status }
 
     /// Whether the node is in no room because a member removed it.
-    package var isEvicted: Bool { phase == .left(.evicted) }
+    package var isEvicted: Bool { lifeCycle.phase == .left(.evicted) }
 
     /// Why the node's last room ended for it, until it looks for another one.
     package var roomExit: RoomExit? {
-        if case .left(let exit) = phase { exit } else { nil }
+        if case .left(let exit) = lifeCycle.phase { exit } else { nil }
     }
 
     /// Whether a member is there.
@@ -26,42 +26,44 @@ extension Node {
     /// not show who has gone.
     func countsAsPresent(_ member: RoomMember, isLocal: Bool) -> Bool {
         let node: NodeID = member.process.nodeID
-        guard !engine.isRecovering else { return isLocal || engine.isInReach(node) }
-        let isCurrent: Bool = view?.suspension == nil && storeFailure == nil
-        return member.isPresent && (isLocal || isCurrent || engine.isInReach(node))
+        guard !driver.engine.isRecovering else { return isLocal || driver.engine.isInReach(node) }
+        let isCurrent: Bool = stay.view?.suspension == nil && storeFailure == nil
+        return member.isPresent && (isLocal || isCurrent || driver.engine.isInReach(node))
     }
 
     /// The participants of all sessions, with their nodes' keys.
     package var participantKeys: [(id: ParticipantID, key: NodeID)] {
-        (engine.room?.sessions ?? []).flatMap(\.participants).map { ($0.id, $0.process.nodeID) }
+        (driver.engine.room?.sessions ?? []).flatMap(\.participants).map {
+            ($0.id, $0.process.nodeID)
+        }
     }
 
     /// The present instant, as the run loop read it.
     package var now: Instant { loop.turnInstant }
 
     /// The open invitations' slots, sorted.
-    package var openSlots: [UInt8] { engine.invites.map(\.code.slot).sorted() }
+    package var openSlots: [UInt8] { driver.engine.invites.map(\.code.slot).sorted() }
 
     /// The changes of this node's connections from now on.
     package func connectionChanges() -> MailboxSequence<(NodeID, PeerChange)> {
-        peerChanges.subscribe()
+        observers.peerChanges.subscribe()
     }
 
     /// The name that a node shows in the room; empty if it shows none.
     package func name(of node: NodeID) -> String {
-        let member = engine.room?.members.first { $0.process.nodeID == node }
+        let member = driver.engine.room?.members.first { $0.process.nodeID == node }
         return member.map { shown($0.process).profile.name } ?? ""
     }
 
     /// The smallest socket buffer that the kernel granted.
-    package var bufferBytes: Int? { socket.sockets.map(\.bufferBytes).min() }
+    package var bufferBytes: Int? { driver.network.socket.sockets.map(\.bufferBytes).min() }
 
     /// The room's name.
     package var nameOfRoom: String { currentRoomName }
 
     /// A digest of the whole replicated state: alike on two members means the same state.
     package var stateDigest: Digest? {
-        guard let room = engine.room else { return nil }
+        guard let room = driver.engine.room else { return nil }
         return Digest(Hash.plain(room.snapshot().raw, outputBytes: 32))
     }
 
@@ -70,7 +72,7 @@ extension Node {
     package func withFaults<Value: Sendable>(
         _ body: @Sendable (inout FaultRules) -> Value
     ) -> Value {
-        socket.rules.expire(now: loop.turnInstant)
-        return body(&socket.rules)
+        driver.network.socket.rules.expire(now: loop.turnInstant)
+        return body(&driver.network.socket.rules)
     }
 }

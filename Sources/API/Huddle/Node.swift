@@ -1,15 +1,6 @@
-import MeshSession
-import MeshMessaging
-import MeshConsensus
-import MeshCrypto
 import MeshEngine
-import MeshFaults
 package import MeshNet
-import MeshPlayback
-import MeshStore
-import MeshTransport
 public import MeshWire
-import Synchronization
 
 /// A running node: an identity, a UDP port, and at most one room.
 ///
@@ -40,87 +31,34 @@ public actor Node {
     /// thread. While such a task computes or blocks, the node does nothing: keep it to microseconds.
     public nonisolated var executor: any TaskExecutor { loop }
 
-    // MARK: The run loop's (`Node+Drive.swift`)
-
-    var engine: Engine
-    var outgoing: DatagramBatch = DatagramBatch()
-    let socket: FaultySocket
-    let discovery: DiscoverySockets?
-    var host: HostNetwork?
-    var monitor: InterfaceMonitor?
-    var received: ReceiveBatch
-    var isDirty = true
-    var registrations: [LoopRegistration] = []
-    var timers: [LoopTimer] = []
-    var turnHandler: LoopTurnHandler?
-
-    // MARK: Requests (`Node+Requests.swift`)
-
-    nonisolated let lastRequest: Atomic<RequestID> = Atomic(0)
-    var requests: RequestTable = RequestTable()
-    nonisolated let sends: SendQueue
-    var takenSends: Ring<Submission> = Ring()
-    var phase = RoomPhase.none
-    /// The way into a room that is under way.
-    var entering: (request: RequestID, kind: RoomEntry)?
-    var entryTask: Task<Event?, Never>?
-    /// This node's file offers in the room that it has resumed, until they are restored.
-    package internal(set) var formerOffers: FormerOffers?
-    var departure: Departure?
-    var stopTask: Task<Void, Never>?
-    package internal(set) var isStopped = false
-    var limiters: (journal: RateLimiter, state: RateLimiter, profile: RateLimiter) = (
-        RateLimiter(CommandType.journalPace), RateLimiter(CommandType.statePace),
-        RateLimiter(CommandType.profilePace)
-    )
     /// What this node shows to others.
-    public internal(set) var profile: Profile
-    var profiles: ProfileCache = ProfileCache()
+    public var profile: Profile { profiles.own }
 
-    // MARK: What the application listens to (`Node+Events.swift`)
-
-    var roomName = ""
-    var view: ViewSummary?
+    var driver: NodeDriver
+    var lifeCycle: LifeCycle = .settled(.none)
+    /// The running membership, or the next one while the node is in no room.
+    var stay: Membership = Membership()
     nonisolated let memberships: MembershipCounter = MembershipCounter()
-    var scope: MembershipScope = MembershipScope()
     let registry: SessionRegistry
-    let readers: ReadScheduler.Signal
+    nonisolated let sends: SendQueue
+    nonisolated let observers: NodeObservers = NodeObservers()
     let eventLog: EventLog?
-    let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
-    package nonisolated let notices: NoticeRouter = NoticeRouter()
-    var addresses: [NodeID: [SocketAddress]] = [:]
-    var networks = NearbyNetworks()
-    let peerChanges: Broadcast<(NodeID, PeerChange)> = Broadcast(capacity: 1024)
-
-    /// The clock that the room shares, beside this node's own (`Playback/`).
-    nonisolated let sharedClock = Mutex<ClockMap?>(nil)
-
-    // MARK: Storage
-
+    var profiles: ProfileCache
     let contents: ContentStore = ContentStore()
     let storage: RoomStorage
-    var lock: InstanceLock?
-    /// What identifiers are drawn from.
-    var secrets: any SecretSource
 
     init(parts: consuming NodeParts) {
         id = parts.id
         configuration = parts.configuration
-        profile = parts.configuration.profile
+        profiles = ProfileCache(own: parts.configuration.profile)
         port = parts.socket.number
         loop = parts.loop
-        engine = parts.engine
-        socket = parts.socket
-        discovery = parts.discovery
-        host = parts.host
         storage = parts.storage
-        lock = parts.lock
-        secrets = parts.secrets
-        received = ReceiveBatch(isUsable: !parts.socket.sockets.isEmpty)
         sends = SendQueue(loop: parts.loop)
-        registry = SessionRegistry(memberships, scheduler: ReadScheduler(loop: parts.loop))
-        readers = registry.scheduler.signal
+        let scheduler: ReadScheduler = ReadScheduler(loop: parts.loop)
+        registry = SessionRegistry(memberships, scheduler: scheduler)
         eventLog = parts.configuration.logHandler.map(EventLog.init)
+        driver = NodeDriver(parts: parts, readers: scheduler.signal)
     }
 
     deinit {
@@ -136,6 +74,13 @@ public actor Node {
         try await node.startDriving()
         return node
     }
+
+    package var isStopped: Bool { lifeCycle.isStopped }
+
+    package nonisolated var notices: NoticeRouter { observers.notices }
+
+    /// This node's file offers in the room that it has resumed, until they are restored.
+    package var formerOffers: FormerOffers? { stay.formerOffers }
 
     /// Why a wait ended without an answer.
     var abandoned: HuddleError { isStopped ? .stopped : .cancelled }

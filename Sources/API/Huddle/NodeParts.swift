@@ -17,7 +17,6 @@ struct NodeParts: ~Copyable {
     /// `nil` for a node that does not leave its machine or simulation.
     let host: HostNetwork?
     let storage: RoomStorage
-    let lock: InstanceLock?
     let secrets: any SecretSource
 
     init(_ configuration: NodeConfiguration) throws(HuddleError) {
@@ -73,7 +72,7 @@ struct NodeParts: ~Copyable {
             isEphemeral ? nil : RoomStore(path: configuration.places.rooms),
             database: configuration.makeDatabase?()
         )
-        self.lock = lock
+        storage.hold(lock)
     }
 
     /// The parts of a node in a simulation: all that it has of a machine is given.
@@ -110,7 +109,6 @@ struct NodeParts: ~Copyable {
             if let disk = place.disk { RoomStorage(disk, on: place.loop) } else {
                 RoomStorage(nil, database: nil)
             }
-        lock = nil
         self.secrets = secrets.fork()
     }
 

@@ -41,7 +41,7 @@ extension Room {
     ///
     /// Each sender is limited to five per second. A reader more than 256 notices behind loses the oldest.
     public func notices() async -> MailboxSequence<Notice> {
-        await node.read(in: membership) { $0.scope.notices.subscribe() } ?? .finished
+        await node.read(in: membership) { $0.stay.notices.subscribe() } ?? .finished
     }
 
     /// Answers an invitation, which notifies only its sender.
@@ -113,7 +113,7 @@ package struct NoticeRouter: Sendable {
             text: body.text
         )
         broadcast.send(notice)
-        node.scope.notices.send(notice)
+        node.stay.notices.send(notice)
         guard case .event(let session, _) = body.subject else { return }
         node.registry.hubs.first { $0.id == session }?.observers.notices.send(notice)
     }

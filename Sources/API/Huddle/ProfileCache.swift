@@ -2,11 +2,20 @@ import MeshEngine
 import MeshSession
 import MeshWire
 
-/// The members' profiles with verified signatures, kept for a while after a member leaves.
+/// This node's profile, and the members' with verified signatures, kept for a while after a member leaves.
 struct ProfileCache {
     typealias Verified = (profile: Profile, person: PersonKey?)
 
+    private(set) var own: Profile
+    private var limiter: RateLimiter = RateLimiter(CommandType.profilePace)
     private var entries: [(process: ProcessID, signed: MemberProfile, verified: Verified)] = []
+
+    init(own: Profile) { self.own = own }
+
+    mutating func setOwn(_ profile: Profile, now: Instant) throws(HuddleError) {
+        try limiter.take("profile changes", now: now)
+        own = profile
+    }
 
     mutating func profile(of process: ProcessID, in engine: borrowing Engine) -> Verified {
         let index: Int? = entries.firstIndex { $0.process == process }

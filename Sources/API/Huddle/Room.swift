@@ -58,7 +58,7 @@ public struct Room: Sendable {
     ///
     /// A reader more than 1,024 updates behind loses the oldest.
     public func updates() async -> MailboxSequence<RoomUpdate> {
-        await node.read(in: membership) { $0.scope.updates.subscribe() } ?? .finished
+        await node.read(in: membership) { $0.stay.updates.subscribe() } ?? .finished
     }
 
     /// Opens an invitation for one guest.

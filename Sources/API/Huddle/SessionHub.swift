@@ -166,7 +166,9 @@ final class SessionHub {
         case .participantAway(_, let who): publish(.away(node.participant(who)))
         case .participantLeft(_, let who, let reason):
             // A merge can remove a participant and restore it in one step.
-            if who.process == node.engine.process, node.state(of: key)?.participant(who.id) == nil {
+            if who.process == node.driver.engine.process,
+                node.state(of: key)?.participant(who.id) == nil
+            {
                 node.sends.close(id)
                 invalidate(
                     GroupSessionError(reason, of: who.id, in: node.state(of: key)) {
@@ -237,7 +239,8 @@ final class SessionHub {
     }
 
     private func noteJoin(_ who: MeshSession.Participant, on node: isolated Node) {
-        guard who.process == node.engine.process, participation.local?.participantID != who.id
+        guard who.process == node.driver.engine.process,
+            participation.local?.participantID != who.id
         else { return }
         for (channel, _) in queues where previousLocal != nil {
             let queue: SharedReadQueue = queue(channel, renewing: true)

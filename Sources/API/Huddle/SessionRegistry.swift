@@ -81,6 +81,6 @@ extension Node {
 
     /// The replicated state of a session; `nil` once it or its membership has ended.
     func state(of session: SessionKey) -> RoomSession? {
-        isCurrent(session.membership) ? engine.room?.session(session.id) : nil
+        isCurrent(session.membership) ? driver.engine.room?.session(session.id) : nil
     }
 }

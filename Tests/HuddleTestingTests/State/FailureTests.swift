@@ -186,5 +186,5 @@ extension Tallies {
 }
 
 extension Node {
-    fileprivate var applied: Position { engine.status.applied ?? .zero }
+    fileprivate var applied: Position { driver.engine.status.applied ?? .zero }
 }

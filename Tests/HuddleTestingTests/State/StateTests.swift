@@ -194,8 +194,8 @@ struct StateTests {
 }
 
 extension Node {
-    fileprivate var messagingCounts: MessagingStatistics { engine.messaging.statistics }
+    fileprivate var messagingCounts: MessagingStatistics { driver.engine.messaging.statistics }
 
     /// The pairs of this node that are up.
-    fileprivate var pairs: Int { engine.status.links.count }
+    fileprivate var pairs: Int { driver.engine.status.links.count }
 }

@@ -49,7 +49,7 @@ final class ContentStore {
     }
 
     func pin(_ stored: StoredContent, on node: isolated Node) {
-        if node.engine.attachments.holding(stored.id) != .all {
+        if node.driver.engine.attachments.holding(stored.id) != .all {
             files[stored.id] = LazyContentFile(stored.file, in: node.configuration.places.contents)
         }
         node.handle(.attachment(.pin(stored.id, stored.tree)))
@@ -74,7 +74,7 @@ final class ContentStore {
         switch event {
         case .allocate(let content, _) where external[content] != nil:
             guard let file = external[content] as? PartialFile,
-                let tree = node.engine.attachments.tree(of: content)
+                let tree = node.driver.engine.attachments.tree(of: content)
             else { return }
             Task {
                 let chunks: [Int] = await file.verifiedChunks(of: tree)
@@ -83,21 +83,22 @@ final class ContentStore {
             }
         case .allocate(let content, let size):
             // An upload may have supplied the content since the engine emitted the event.
-            guard files[content] == nil || node.engine.attachments.holding(content) != .all else {
+            guard files[content] == nil || node.driver.engine.attachments.holding(content) != .all
+            else {
                 return
             }
             files[content] = ContentShape(size: size).map {
                 LazyContentFile(in: node.configuration.places.contents, shape: $0)
             }
         case .discard(let content):
-            guard !node.engine.attachments.known.contains(content) else { return }
+            guard !node.driver.engine.attachments.known.contains(content) else { return }
             (files[content], external[content], streamCounts[content]) = (nil, nil, nil)
         case .verify(let part): arrivals.add((part, storage(of: part.content)), on: node)
         case .read(let content, let chunk, let peer):
             let file: (any ChunkStorage)? = storage(of: content)
             let leaf: Digest? =
                 file?.isMutable == true
-                ? node.engine.attachments.tree(of: content)?.leaf(chunk) : nil
+                ? node.driver.engine.attachments.tree(of: content)?.leaf(chunk) : nil
             let read: Read = Read(
                 content: content,
                 chunk: chunk,
@@ -121,7 +122,7 @@ final class ContentStore {
                     holders: holders
                 )
             )
-        case .finished(let request, _): node.requests.answer(request, with: .attachment(event))
+        case .finished(let request, _): node.driver.answer(request, with: .attachment(event))
         }
     }
 

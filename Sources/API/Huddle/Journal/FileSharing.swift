@@ -93,7 +93,7 @@ package struct FileSharing: Sendable {
         var entries: [JournalEntry] = []
         for draft in drafts {
             var entry: JournalEntry = draft.entry
-            entry.id = node.secrets.identifier()
+            entry.id = node.driver.newIdentifier()
             entries.append(entry)
             node.contents.external[entry.root] = draft.source
             node.contents.errors[entry.root] = nil
@@ -116,7 +116,7 @@ package struct FileSharing: Sendable {
         for record in lost where isWanted(Attachment(record, of: session.id)) {
             _ = try await operations.submit(record.entry, on: node)
         }
-        await node.withHub(of: session.key) { _, node in node.formerOffers.take()?.discard() }
+        await node.withHub(of: session.key) { _, node in node.stay.formerOffers.take()?.discard() }
     }
 
     /// Removes offers, and waits long enough for the next removal to be within the leader's limit.
@@ -187,8 +187,8 @@ package struct FileSharing: Sendable {
     /// Whether this node or a connected one has all of an attachment, or its sender is present.
     package func isAvailable(_ attachment: Attachment) async -> Bool {
         await node.withHub(of: session.key) { _, node in
-            node.engine.attachments.holding(attachment.content) == .all
-                || node.engine.attachments.holderCount(of: attachment.content) > 0
+            node.driver.engine.attachments.holding(attachment.content) == .all
+                || node.driver.engine.attachments.holderCount(of: attachment.content) > 0
                 || node.participants(of: session.key).contains {
                     $0.node == attachment.sender && $0.isPresent
                 }
@@ -198,7 +198,7 @@ package struct FileSharing: Sendable {
     /// Whether this node serves an attachment from a file that it has verified.
     package func isServing(_ attachment: Attachment) async -> Bool {
         await node.withHub(of: session.key) { _, node in
-            node.engine.attachments.holding(attachment.content) == .all
+            node.driver.engine.attachments.holding(attachment.content) == .all
                 && node.contents.external[attachment.content] is FileSource
         }
     }
@@ -301,7 +301,9 @@ package struct FileSharing: Sendable {
         _ attachment: Attachment,
         on node: isolated Node
     ) async -> Bool {
-        guard let tree = node.engine.attachments.tree(of: attachment.content) else { return false }
+        guard let tree = node.driver.engine.attachments.tree(of: attachment.content) else {
+            return false
+        }
         return await file.verifiedChunks(of: tree).count == tree.shape.chunks
     }
 }

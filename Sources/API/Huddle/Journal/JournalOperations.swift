@@ -44,7 +44,7 @@ struct JournalOperations: Sendable {
         while name.utf8.count > SessionLimits.attachmentNameBytes { name.removeLast() }
         let isFile: Bool = if case .file = source { true } else { false }
         let entry = JournalEntry(
-            id: node.secrets.identifier(),
+            id: node.driver.newIdentifier(),
             kind: isFile ? .file : .data,
             size: pieces[0].tree.shape.size,
             root: pieces[0].id,
@@ -154,7 +154,7 @@ struct JournalOperations: Sendable {
     }
 
     private func awaitRateLimit(on node: isolated Node) async throws(JournalError) {
-        guard let wait = node.limiters.journal.reserve(within: .seconds(5), now: node.instant)
+        guard let wait = node.stay.journalLimiter.reserve(within: .seconds(5), now: node.instant)
         else { throw .tooFast(perSecond: CommandType.journalPace.perSecond) }
         if wait > .zero { await node.sleep(for: wait) }
         guard !Task.isCancelled else { throw .cancelled }

@@ -1,3 +1,5 @@
+import MeshEngine
+import MeshSession
 import MeshWire
 import Synchronization
 
@@ -24,8 +26,16 @@ final class MembershipCounter: Sendable {
     func advance() { number.add(1, ordering: .releasing) }
 }
 
-/// The subscriptions and tasks that end with a membership; confined to the node's thread.
-final class MembershipScope {
+/// What a node knows and runs during one stay in a room; a new one replaces it at the end.
+///
+/// Confined to the node's thread.
+final class Membership {
+    /// The name that was given or stored, until the room's state has one.
+    var roomName: String = ""
+    var view: ViewSummary?
+    var formerOffers: FormerOffers?
+    var journalLimiter: RateLimiter = RateLimiter(CommandType.journalPace)
+    var stateLimiter: RateLimiter = RateLimiter(CommandType.statePace)
     let updates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
     let notices: Broadcast<Notice> = Broadcast(capacity: 256)
     /// The running attempt to join the room's shared session.

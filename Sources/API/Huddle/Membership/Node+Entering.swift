@@ -14,12 +14,12 @@ package enum RoomEntry: String, Sendable {
 extension Node {
     /// The room that this node is a member of, if any.
     public var room: Room? {
-        guard case .joined = phase, isCurrent(membership) else { return nil }
+        guard case .joined = lifeCycle.phase, isCurrent(membership) else { return nil }
         return Room(node: self, name: currentRoomName, membership: membership)
     }
 
     /// How this node is entering a room, if it is.
-    package var entry: RoomEntry? { entering?.kind }
+    package var entry: RoomEntry? { lifeCycle.entry?.pending?.kind }
 
     /// Creates a room that follows `policy`, with this node as its first member.
     ///
@@ -31,7 +31,7 @@ extension Node {
         await waitForCleanup()
         try requireNoRoom()
         let membership: MembershipID = membership
-        roomName = name
+        stay.roomName = name
         switch await enter(.creating, { .createRoom($0, name: name, policy: policy.inner) }) {
         case .joined?: return Room(node: self, name: name, membership: membership)
         case .joinFailed(_, let failure)?: throw HuddleError(failure)
@@ -64,10 +64,10 @@ extension Node {
     public func join(_ invitation: Invitation) async throws(JoinError) -> Room {
         await waitForCleanup()
         guard !isStopped else { throw .cancelled }
-        guard !isInOrEnteringRoom else { throw .busy }
+        guard !lifeCycle.isInOrEnteringRoom else { throw .busy }
         let membership: MembershipID = membership
         // The name arrives with the room's state.
-        roomName = ""
+        stay.roomName = ""
         let search: Task<Void, Never> = Task { await probeNeighbors() }
         defer { search.cancel() }
         let stored: [RoomID] = storage.roomsWithState
@@ -91,10 +91,10 @@ extension Node {
         guard !Task.isCancelled else { throw .cancelled }
         let state: RecoveredState? = try storage.loadState(of: record.secret.room)
         let membership: MembershipID = membership
-        roomName = record.name
+        stay.roomName = record.name
         storage.record = record
         if configuration.remembersOffers {
-            formerOffers = FormerOffers(
+            stay.formerOffers = FormerOffers(
                 of: id,
                 in: state,
                 room: record.secret.room,
@@ -127,14 +127,12 @@ extension Node {
         throw .notAdmitted
     }
 
-    var isInOrEnteringRoom: Bool { entryTask != nil || phase == .joined || phase == .connecting }
-
     private func requireNoRoom() throws(HuddleError) {
         guard !isStopped else { throw .stopped }
-        guard isInOrEnteringRoom else { return }
+        guard lifeCycle.isInOrEnteringRoom else { return }
         throw HuddleError(
             .alreadyInRoom,
-            "this node is already in room '\(roomName)'",
+            "this node is already in room '\(stay.roomName)'",
             hint: "leave that room first",
             commandHint: "run 'huddle leave' first"
         )
@@ -142,8 +140,8 @@ extension Node {
 
     /// Waits until a cancelled entry or a departure has made way for the next entry.
     private func waitForCleanup() async {
-        if let entryTask, entryTask.isCancelled { _ = await entryTask.value }
-        _ = await departure?.task.value
+        if let task = lifeCycle.entry?.task, task.isCancelled { _ = await task.value }
+        _ = await lifeCycle.departure?.task.value
     }
 
     /// Returns the engine's answer, or `nil` if the attempt was given up.
@@ -154,13 +152,12 @@ extension Node {
         guard !Task.isCancelled else { return nil }
         let request: RequestID = takeRequest()
         let command: MeshEngine.Command = make(request)
-        entering = (request, kind)
         // A task of its own shows the cancellation to the next caller without delay.
         let task: Task<Event?, Never> = Task {
-            defer { (entering, entryTask) = (nil, nil) }
+            defer { lifeCycle.endEntry() }
             return await attempt(command, as: request, kind: kind)
         }
-        entryTask = task
+        lifeCycle.begin(LifeCycle.Entry(task: task, pending: (request, kind)))
         return await withTaskCancellationHandler {
             await task.value
         } onCancel: {
@@ -174,12 +171,12 @@ extension Node {
         kind: RoomEntry
     ) async -> Event? {
         var event: Event?
-        if departure == nil {
+        if lifeCycle.departure == nil {
             let cancellation: Cancellation = kind == .creating ? .ignored : .endsWait
             event = await perform(as: request, cancellation: cancellation) { _ in command }
         }
-        if event == nil, !isStopped, departure == nil, Task.isCancelled {
-            if phase == .joined {
+        if event == nil, !isStopped, lifeCycle.departure == nil, Task.isCancelled {
+            if lifeCycle.phase == .joined {
                 event = .joined(request)
             } else if kind == .joining {
                 _ = try? await leaveRoom()
@@ -190,7 +187,7 @@ extension Node {
                 storage.record = nil
             }
         }
-        if case .joined? = event, view?.isUsable == true { await waitForSharedSession() }
+        if case .joined? = event, stay.view?.isUsable == true { await waitForSharedSession() }
         return event
     }
 }

@@ -6,11 +6,6 @@ import MeshWire
 // Leaving and stopping. Each runs once in a task of its own, so that cancellation cannot cut it
 // short, and every caller waits for that task.
 extension Node {
-    struct Departure {
-        let membership: MembershipID
-        let task: Task<Result<String?, HuddleError>, Never>
-    }
-
     /// Earlier messages get up to ten seconds, and the room two to confirm.
     static let leaveTimeout: Duration = .seconds(12)
 
@@ -21,27 +16,26 @@ extension Node {
     public func stop() async {
         if !isStopped {
             sends.close()
-            isStopped = true
-            stopTask = Task { await shutDown() }
+            lifeCycle.stop(with: Task { await shutDown() })
         }
-        await stopTask?.value
+        await lifeCycle.shutdown?.value
     }
 
     /// Stops without telling the room, like a process that is killed.
     package func crash() {
         guard !registry.isClosed else { return }
         sends.close()
-        isStopped = true
+        lifeCycle.stop(with: nil)
         stopDriving()
-        lock = nil
+        storage.unlock()
     }
 
     private func shutDown() async {
-        _ = await departure?.task.value
-        if case .joined = phase {
+        _ = await lifeCycle.departure?.task.value
+        if case .joined = lifeCycle.phase {
             takeSends()
-            let isFlushed: Bool = engine.messaging.isFlushed(
-                through: engine.messaging.serial,
+            let isFlushed: Bool = driver.engine.messaging.isFlushed(
+                through: driver.engine.messaging.serial,
                 in: nil
             )
             let request: RequestID = takeRequest()
@@ -56,14 +50,14 @@ extension Node {
         storage.closeDatabase()
         await storage.flush()
         // Another node may run with this identity now, in this process or another.
-        lock = nil
+        storage.unlock()
     }
 
     /// Leaves the room of a handle, and never a later one.
     func leaveRoom(of membership: MembershipID) async throws(HuddleError) {
-        if isCurrent(membership) || departure?.membership == membership {
+        if isCurrent(membership) || lifeCycle.departure?.membership == membership {
             try await leaveRoom()
-        } else if isStopped || isInOrEnteringRoom {
+        } else if isStopped || lifeCycle.isInOrEnteringRoom {
             throw isStopped ? .stopped : .membershipEnded
         }
     }
@@ -71,15 +65,15 @@ extension Node {
     /// Leaves the room for good, or gives up entering one; returns the path of a database that it kept.
     @discardableResult
     package func leaveRoom() async throws(HuddleError) -> String? {
-        if let departure { return try await departure.task.value.get() }
-        guard phase != .none || entering != nil else { throw .noRoom }
+        if let task = lifeCycle.departure?.task { return try await task.value.get() }
+        guard lifeCycle.phase != .none || entry != nil else { throw .noRoom }
         let task: Task<Result<String?, HuddleError>, Never> = Task {
-            defer { departure = nil }
+            defer { lifeCycle.endDeparture() }
             do throws(HuddleError) { return .success(try await depart()) } catch {
                 return .failure(error)
             }
         }
-        departure = Departure(membership: membership, task: task)
+        lifeCycle.begin(LifeCycle.Departure(membership: membership, task: task))
         return try await task.value.get()
     }
 
@@ -89,10 +83,10 @@ extension Node {
         // Only a durable member in the view is sure to get what this node has acknowledged.
         let isSoleCopy: Bool =
             admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
-            && (view?.isUsable != true || view?.members.count(where: \.isDurable) == 1)
+            && (stay.view?.isUsable != true || stay.view?.members.count(where: \.isDurable) == 1)
         let name: String = currentRoomName
         // A pending entry reports that it was cancelled, not that nothing was found.
-        if let entering { requests.answer(entering.request, with: nil) }
+        if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
         storage.record = nil
         guard let room else { return nil }

@@ -34,7 +34,7 @@ extension Node {
     /// The current message counts.
     public var messageStatistics: MessageStatistics {
         pollReaders(all: true)
-        let counts: MessagingStatistics = engine.messaging.statistics
+        let counts: MessagingStatistics = driver.engine.messaging.statistics
         return MessageStatistics(
             admitted: counts.admitted,
             refused: counts.refused,

@@ -15,8 +15,7 @@ extension Node {
         let post: IsolatedPost = { node, message, session, allowance in
             let observer: FailureSink? = node.registry[session].failureSink
             let unattended: Unattended = Unattended(allowance: allowance, observer: observer)
-            node.isDirty = true
-            node.engine.post(&message, unattended, now: node.loop.turnInstant)
+            node.driver.post(&message, unattended)
         }
         return unsafe unsafeBitCast(post, to: Post.self)
     }()

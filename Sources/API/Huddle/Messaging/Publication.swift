@@ -73,12 +73,13 @@ package struct Publication: Sendable {
         )
         (message.key, message.latest) = (key, isLatest)
         // The handler runs as a job of its own, so that it may call the node.
-        node.requests[request] = .handler { [weak node, loop = node.loop] event in
+        let waiter: RequestTable.Waiter = .handler { [weak node, loop = node.loop] event in
             loop.execute { [weak node] in
                 let result: Event? = node?.assumeIsolated { audience.describe(event, on: $0) }
                 if let result { handler(result) }
             }
         }
+        node.driver.addWaiter(waiter, for: request)
         node.handle(.messaging(.send(request, message)))
         return request
     }
@@ -115,7 +116,7 @@ private struct Audience: Sendable {
         switch event {
         case .accepted: return .accepted
         case .continued(let request):
-            return node.engine.messaging.report(of: request).map {
+            return node.driver.engine.messaging.report(of: request).map {
                 .answered(receipts($0, on: node))
             }
         case .finished(_, let report):

@@ -92,9 +92,13 @@ final class SendQueue: Sendable {
     private static let expressLimit: Int = 4096
 
     private let state: Mutex<State> = Mutex(State())
+    private let lastRequest: Atomic<RequestID> = Atomic(0)
     private let loop: EventLoop
 
     init(loop: EventLoop) { self.loop = loop }
+
+    /// Returns a number that no other send or command of the node has.
+    func takeRequest() -> RequestID { lastRequest.add(1, ordering: .relaxed).newValue }
 
     /// Queues a send that somebody is waiting for, or fails it if there is no local participant.
     func post(_ submission: Submission) {

@@ -113,7 +113,7 @@ public struct Arbiter: Sendable {
         }
         let isLocalFirst: Bool = readers.count < all.count
         guard
-            let proposal = node.engine.messaging.pendingMove(
+            let proposal = node.driver.engine.messaging.pendingMove(
                 in: session.id,
                 preferringLocal: isLocalFirst
             ),

@@ -62,7 +62,7 @@ package struct PlaybackPort: Sendable {
         }
         let operation = PlaybackOperation(
             at: instant ?? SessionInstant(nanoseconds: 0),
-            basedOn: position ?? node.engine.inspectConsensus { $0.applied } ?? .zero,
+            basedOn: position ?? node.driver.engine.inspectConsensus { $0.applied } ?? .zero,
             intent
         )
         _ = try await node.submit(.playback(operation), session: session)
@@ -70,11 +70,11 @@ package struct PlaybackPort: Sendable {
 
     func view(on node: isolated Node) -> PlaybackView? {
         guard let found = node.state(of: session),
-            let own = found.participant(of: node.engine.process)
+            let own = found.participant(of: node.driver.engine.process)
         else { return nil }
         return PlaybackView(
             state: found.playback,
-            position: node.engine.inspectConsensus { $0.applied } ?? .zero,
+            position: node.driver.engine.inspectConsensus { $0.applied } ?? .zero,
             participant: own.id,
             present: found.participants.filter(\.isPresent).map(\.id),
             isLead: found.steward == own.id

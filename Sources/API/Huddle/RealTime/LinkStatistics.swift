@@ -35,7 +35,7 @@ extension Room {
 
 extension Node {
     fileprivate var linkStatistics: [LinkStatistics] {
-        let status: EngineStatus = engine.status
+        let status: EngineStatus = driver.engine.status
         return members.filter { !$0.isLocal }.map { member in
             let link: LinkStatus? = status.links.first { $0.process.nodeID == member.node }
             let helper: NodeID? = status.relays.first { $0.process.nodeID == member.node }?.helper

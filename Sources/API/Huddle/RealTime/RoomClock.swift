@@ -55,12 +55,12 @@ extension Room {
 extension Node {
     /// The shared clock relative to this node's, while it is known and the membership lasts.
     nonisolated func clockMap(in membership: MembershipID) -> ClockMap? {
-        let map: ClockMap? = sharedClock.withLock { $0 }
+        let map: ClockMap? = observers.sharedClock
         return membership == self.membership ? map : nil
     }
 
     func waitForClock(in membership: MembershipID) async throws(HuddleError) -> ClockMap {
-        let deadline: Instant = instant + .seconds(5) + engine.messaging.roundTrip * 4
+        let deadline: Instant = instant + .seconds(5) + driver.engine.messaging.roundTrip * 4
         while instant < deadline {
             try require(membership)
             if let map = clockMap(in: membership) { return map }

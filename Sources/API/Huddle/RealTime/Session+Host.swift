@@ -34,10 +34,10 @@ extension Session {
 
 extension Node {
     fileprivate func host(of session: SessionKey) -> HostChange {
-        guard view?.suspension == nil, let state = state(of: session),
+        guard stay.view?.suspension == nil, let state = state(of: session),
             let host = state.arbiter.flatMap(state.participant)
         else { return HostChange(host: nil, isLocal: false) }
-        return HostChange(host: participant(host), isLocal: host.process == engine.process)
+        return HostChange(host: participant(host), isLocal: host.process == driver.engine.process)
     }
 
     /// Tells the subscribers of each session whose host has changed.

@@ -19,6 +19,7 @@ final class RoomStorage {
 
     /// The record of the current room.
     var record: MeshEngine.RoomRecord?
+    private var lock: InstanceLock?
     /// What was saved last.
     private var saved: MeshStore.RoomRecord?
     /// Why the record or the state could not be written last time.
@@ -55,6 +56,11 @@ final class RoomStorage {
             if let thread { thread.execute { health.watch(operation) } } else { operation() }
         }
     }
+
+    /// Keeps other nodes from using this identity and its files, until ``unlock()``.
+    func hold(_ lock: InstanceLock?) { self.lock = lock }
+
+    func unlock() { lock = nil }
 
     init(_ disk: MemoryDisk, on loop: EventLoop) {
         (store, folder, isReal) = (disk, nil, false)
