@@ -156,12 +156,16 @@ let package = Package(
             ["Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire"]
         ),
         layer(
-            "CLI/HuddleControl",
+            "CLI/HuddleDaemon",
             [
                 "HuddleMeasurement",
                 "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
                 "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
             ]
+        ),
+        layer(
+            "CLI/HuddleControl",
+            ["HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshWire"]
         ),
         layer(
             "CLI/HuddleWeb",
@@ -318,7 +322,7 @@ let package = Package(
             "CommandTests",
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
-                "HuddleMeasurement", "HuddleLab",
+                "HuddleMeasurement", "HuddleLab", "HuddleDaemon",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
             ],

@@ -1,5 +1,8 @@
 import Foundation
+import Huddle
 import Testing
+
+@testable import HuddleControl
 
 @Suite("The control socket's reference page", .sideBySide)
 struct ControlReferenceTests {
@@ -34,29 +37,24 @@ struct ControlReferenceTests {
             uniqueKeysWithValues: rows(under: "Operation").map { (words($0[0])[0], words($0[1])) }
         )
 
-        let request = try read("CLI/HuddleControl/Request.swift")
-        let operations = cases(
-            in: request[try #require(request.firstRange(of: "enum CodingKeys")).upperBound...]
-        )
-        let messages = try read("CLI/HuddleControl/Messages/MessageRequest.swift")
-        let messageOperations = messages.matches(of: /case "([\w.]+)":/).map(\.1)
-        #expect(Set(documented.keys) == Set(operations.values).union(messageOperations))
-
-        for declaration in request.matches(of: /case (\w+)\(([^)]*)\)/) {
-            let operation = try #require(operations[declaration.1])
-            for field in declaration.2.matches(of: /(\w+):/) {
-                #expect(
-                    documented[operation]?.contains(field.1) == true,
-                    "\(field.1) of \(operation)"
-                )
-            }
+        let table = try read("CLI/HuddleControl/RequestTable.swift")
+        let operations =
+            Request.Operation.allCases.map(\.rawValue)
+            + table.matches(of: /case "([\w.]+)":/).map { String($0.1) }
+        #expect(Set(documented.keys.map(String.init)) == Set(operations))
+        for operation in operations {
+            var fields = RequestFields(["op": .string(operation)])
+            _ = RequestTable.read(&fields, payloads: [])
+            let listed = Set((documented[operation[...]] ?? []).map(String.init))
+            // The cells of these also name the members of a field, or one of its values.
+            let isNested = ["probe", "values.import", "subscribe"].contains(operation)
+            #expect(
+                isNested ? listed.isSuperset(of: fields.known) : listed == Set(fields.known),
+                "\(operation)"
+            )
         }
-        let messageFields = messages.matches(of: /(?:optional\(|count\(|json\[)\s*"(\w+)"/).map(\.1)
-        #expect(
-            Set(messageFields) == Set(messageOperations.flatMap { documented[$0] ?? [] } + ["op"])
-        )
 
-        let events = cases(in: try read("CLI/HuddleControl/Events.swift")[...])
+        let events = cases(in: try read("CLI/HuddleDaemon/Model/Events.swift")[...])
         #expect(Set(rows(under: "Event").flatMap { words($0[0]) }) == Set(events.values))
     }
 }

@@ -4,7 +4,7 @@ import MeshCrypto
 import MeshWire
 import Testing
 
-@testable import HuddleControl
+@testable import HuddleDaemon
 
 @Suite("Resolving a member's name", .sideBySide)
 struct MemberDirectoryTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import HuddleControl
+@testable import HuddleDaemon
 
 @Suite("The queue of a connection's requests", .sideBySide)
 struct RequestQueueTests {

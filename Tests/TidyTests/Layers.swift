@@ -60,6 +60,9 @@ enum Layers {
             "Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire",
         ],
         "HuddleControl": [
+            "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshWire",
+        ],
+        "HuddleDaemon": [
             "HuddleMeasurement",
             "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
             "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
@@ -118,7 +121,7 @@ enum Layers {
         "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
         "BenchPeer": ["Foundation"],
         "Examples": ["Foundation"],
-        "HuddleControl": ["Foundation", "FoundationEssentials"],
+        "HuddleDaemon": ["Foundation", "FoundationEssentials"],
         "HuddleCommand": ["Foundation", "FoundationEssentials", "Glibc", "Synchronization"],
         "HuddleMedia": ["Foundation", "Observation", "Synchronization"],
         "Combine": ["Dispatch", "Foundation", "Synchronization"],

@@ -1,6 +1,6 @@
 // The parsers of experiment files and of requests on the control socket.
 import Huddle
-@testable import HuddleControl
+import HuddleControl
 import HuddleLab
 
 /// The entry point of libFuzzer.
@@ -8,6 +8,6 @@ import HuddleLab
 public func fuzzJSON(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     let bytes: [UInt8] = unsafe Array(UnsafeBufferPointer(start: start, count: count))
     _ = try? Experiment(parsing: String(decoding: bytes, as: UTF8.self))
-    _ = try? Request(line: bytes, json: JSON(parsing: bytes, uniqueKeys: true))
+    _ = try? RequestTable.decode(JSON(parsing: bytes, uniqueKeys: true), line: bytes, payloads: [])
     return 0
 }

@@ -6,30 +6,18 @@ import MeshNet
 /// It is confined to its server.
 final class ControlConnection {
     /// A request with the payloads that followed it.
-    struct Frame {
+    private struct Frame {
         let line: [UInt8]
         let json: JSON
         var payloads: [[UInt8]] = []
     }
 
-    let id: Int
-    let requests: RequestScheduler
-    var topics: Set<String> = []
-    /// The tasks that serve its subscriptions to values.
-    var watches: [Int: Task<Void, Never>] = [:]
-    /// The channels whose messages it collects.
-    var readers: [ReaderKey: MessageCollector] = [:]
-    /// The parts of a `values.import` so far.
-    var importBatch: ImportBatch = ImportBatch()
-    /// Events that must follow the response to their subscription.
-    var owed: [String] = []
     /// Whether its requests wait in the socket, because it has sent too much.
     var isPaused: Bool = false { didSet { updateInterest() } }
-    /// Whether its requests wait in the socket, because too many wait for their turn.
-    var isQueueFull: Bool = false { didSet { updateInterest() } }
     /// Whether the client has closed, or the connection cannot go on.
     private(set) var isOver: Bool = false
 
+    private let client: Client
     private let socket: UnixConnection
     private let registration: LoopRegistration
     private let loop: EventLoop
@@ -37,30 +25,39 @@ final class ControlConnection {
     /// A request that waits for its payloads, and their sizes.
     private var incomplete: (frame: Frame, lengths: ArraySlice<Int>)?
     private var interest: (reads: Bool, writes: Bool) = (true, false)
-    private var drainWaiters: [CheckedContinuation<Void, Never>] = []
+    private var encoder: LineEncoder = LineEncoder()
 
-    init(
-        id: Int,
-        socket: UnixConnection,
-        registration: LoopRegistration,
-        loop: EventLoop,
-        requests: RequestScheduler
-    ) {
-        self.requests = requests
-        (self.id, self.socket, self.registration, self.loop) = (id, socket, registration, loop)
+    init(socket: UnixConnection, registration: LoopRegistration, loop: EventLoop, client: Client) {
+        (self.socket, self.registration) = (socket, registration)
+        (self.loop, self.client) = (loop, client)
     }
+
+    /// Whether closing now would drop no request that has not begun.
+    var isSettled: Bool { client.assumeIsolated { $0.isSettled } }
 
     // MARK: Input
 
-    /// Reads what has arrived.
+    /// Reads what has arrived, and submits the complete requests.
     func receive() {
         let (bytes, isClosed): ([UInt8], Bool) = socket.receiveBytes()
         input.append(bytes)
         isOver = isOver || isClosed
+        while let frame = nextFrame() {
+            do {
+                let request: ClientRequest = try RequestTable.decode(
+                    frame.json,
+                    line: frame.line,
+                    payloads: frame.payloads
+                )
+                client.assumeIsolated { $0.submit(request) }
+            } catch {
+                send(line: LineEncoder.failure(error, id: frame.json["id"]))
+            }
+        }
     }
 
     /// Returns the next complete request, and answers the lines that are none.
-    func nextFrame() -> Frame? {
+    private func nextFrame() -> Frame? {
         while incomplete == nil {
             guard let line = input.popLine() else {
                 isOver = isOver || input.count > UnixConnection.lineBytes
@@ -80,14 +77,16 @@ final class ControlConnection {
         guard line.count < ControlMessage.lineBytesMaximum, let json = try? JSON(parsing: line)
         else {
             let message: String = "each request must be one JSON object on one line"
-            send(Line.failure(ControlFailure("protocol", message, exit: 2)))
+            send(line: LineEncoder.failure(ControlFailure("protocol", message, exit: 2)))
             if String(decoding: line, as: UTF8.self).contains(#""length"#) { discardInput() }
             return
         }
         do {
-            incomplete = (Frame(line: line, json: json), try MessageRequest.lengths(in: json)[...])
+            incomplete = (
+                Frame(line: line, json: json), try RequestTable.payloadLengths(in: json)[...]
+            )
         } catch {
-            send(Line.failure(error, id: json["id"]))
+            send(line: LineEncoder.failure(error, id: json["id"]))
             discardInput()
         }
     }
@@ -103,18 +102,20 @@ final class ControlConnection {
     /// Whether the kernel has taken all output.
     var isDrained: Bool { !socket.wantsToWrite }
 
-    /// Sends a line; a client that is 4 MiB of lines behind loses its connection.
-    func send(_ line: String) { didWrite(socket.send(line: line.utf8)) }
+    func send(_ output: ClientOutput) {
+        switch output {
+        case .response(let tag, let body): send(line: LineEncoder.response(body, to: tag))
+        case .failure(let tag, let failure): send(line: LineEncoder.failure(failure, id: tag.id))
+        case .event(let kind, let body): send(line: LineEncoder.event(kind, body))
+        case .messages(let messages, let subscription):
+            didWrite(socket.send(bytes: encoder.events(for: messages, subscription: subscription)))
+        }
+    }
 
-    /// Sends bytes of any size, which the caller may do only while the connection ``isDrained``.
-    func send(bytes: [UInt8]) { didWrite(socket.send(bytes: bytes)) }
+    /// A client that is 4 MiB of lines behind loses its connection.
+    private func send(line: String) { didWrite(socket.send(line: line.utf8)) }
 
     func flush() { didWrite(socket.flush()) }
-
-    /// Resumes `waiter` when the connection is drained or closed.
-    func notifyWhenDrained(_ waiter: CheckedContinuation<Void, Never>) {
-        if isDrained { waiter.resume() } else { drainWaiters.append(waiter) }
-    }
 
     /// Stops watching the socket, which is always ready once the client has gone.
     func stopPolling() { loop.remove(registration) }
@@ -122,20 +123,17 @@ final class ControlConnection {
     /// Stops everything that runs for this client.
     func close() {
         stopPolling()
-        for task in watches.values { task.cancel() }
-        for reader in readers.values { reader.task?.cancel() }
-        requests.assumeIsolated { $0.close() }
-        for waiter in exchange(&drainWaiters, with: []) { waiter.resume() }
+        client.assumeIsolated { $0.close() }
     }
 
     private func didWrite(_ isOpen: Bool) {
         isOver = isOver || !isOpen
-        if isDrained { for waiter in exchange(&drainWaiters, with: []) { waiter.resume() } }
+        if isDrained { client.assumeIsolated { $0.didDrain() } }
         updateInterest()
     }
 
     private func updateInterest() {
-        let wanted: (reads: Bool, writes: Bool) = (!isPaused && !isQueueFull, !isDrained)
+        let wanted: (reads: Bool, writes: Bool) = (!isPaused, !isDrained)
         guard wanted != interest else { return }
         interest = wanted
         if (try? loop.modify(registration, readable: wanted.reads, writable: wanted.writes)) == nil

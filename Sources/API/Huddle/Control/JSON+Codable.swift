@@ -22,7 +22,7 @@ extension JSON: Codable {
         }
     }
 
-    init(sorting members: [String: JSON]) {
+    private init(sorting members: [String: JSON]) {
         self = .object(members.map { Member($0, $1) }.sorted { $0.key < $1.key })
     }
 
@@ -66,13 +66,9 @@ extension JSON: Codable {
 }
 
 extension JSON {
-    /// An object's text after the opening brace, unless it is empty or has characters to escape.
-    package static func plainFields(of body: any Encodable) -> String? {
-        let encoder: JSONEncoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        guard let data = try? encoder.encode(body), data.starts(with: "{\"".utf8),
-            data.allSatisfy({ $0 < 0x7f && $0 != UInt8(ascii: "\\") })
-        else { return nil }
-        return String(decoding: data.dropFirst(), as: UTF8.self)
+    /// Converts a typed value; one that JSON cannot represent becomes `null`.
+    package init(encoding value: some Encodable) {
+        // The encoder refuses what is nested more deeply.
+        self = (try? JSONParser.parse(Array(JSONEncoder().encode(value)), depthLimit: 513)) ?? .null
     }
 }

@@ -138,7 +138,7 @@ package struct FileSharing: Sendable {
             at: partPath(of: attachment, in: folder),
             shape: shape(attachment)
         )
-        let reporter: TransferReporter = TransferReporter()
+        let reporter: TransferReporter = TransferReporter(clock: node.loop)
         let updates: MailboxSequence<TransferProgress> = reporter.mailbox.makeSequence()
         Task { for await update in updates { progress(update) } }
         defer { reporter.mailbox.finish() }

@@ -49,7 +49,7 @@ public struct Transfer<Value: Sendable>: AsyncSequence, Sendable {
         content: @escaping @Sendable (Value) -> ContentID,
         _ body: @escaping @Sendable (TransferReporter) async throws(JournalError) -> Value
     ) {
-        let reporter = TransferReporter()
+        let reporter = TransferReporter(clock: journal.node.loop)
         updates = reporter.mailbox.makeSequence()
         self.journal = journal
         self.content = content
@@ -95,6 +95,7 @@ public typealias Download = Transfer<Content>
 /// Tells the reader of a transfer how far it is, not too often; from any thread.
 final class TransferReporter: Sendable {
     let mailbox = Mailbox<TransferProgress>(.newest(1))
+    private let clock: EventLoop
     private let state = Mutex(
         (told: Instant?.none, last: TransferProgress?.none)
     )
@@ -102,8 +103,10 @@ final class TransferReporter: Sendable {
     /// The least time between two updates.
     private static let spacing: Duration = .milliseconds(100)
 
+    init(clock: EventLoop) { self.clock = clock }
+
     func report(_ progress: TransferProgress) {
-        let now = SystemClock.now()
+        let now = clock.now
         let isDue = state.withLock { state in
             var progress = progress
             progress.bytesDone = max(progress.bytesDone, state.last?.bytesDone ?? 0)

@@ -122,19 +122,18 @@ enum UpCommand {
             }
             let alerts: DesktopAlerts? =
                 invocation.has("--no-notify") ? nil : DesktopAlerts(socket: path)
-            server = try ControlServer(
-                node: node,
-                path: path,
+            var services: Daemon.Configuration = Daemon.Configuration(
                 version: Usage.version,
-                accept: try acceptPolicy(invocation),
-                log: { Terminal.log($0.printable) },
-                onNotice: {
-                    NoticesCommand.log($0)
-                    alerts?.show($0)
-                },
-                onOffers: { alerts?.show(arrived: $0, waiting: $1) },
-                onDown: { ending.end(ExitCode.success) }
+                accept: try acceptPolicy(invocation)
             )
+            services.log = { Terminal.log($0.printable) }
+            services.onNotice = {
+                NoticesCommand.log($0)
+                alerts?.show($0)
+            }
+            services.onOffers = { alerts?.show(arrived: $0, waiting: $1) }
+            services.onDown = { ending.end(ExitCode.success) }
+            server = try ControlServer(node: node, path: path, configuration: services)
             try await server.start()
             greeting = try await enterRoom(invocation, node)
             await node.finishSaving()
@@ -144,7 +143,7 @@ enum UpCommand {
             greeting.storageNotes = notes.isEmpty ? nil : notes
             let isUnused = await node.wasAlwaysAlone
             if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
-                await server.noteUnused(room: room)
+                await server.daemon.noteUnused(room: room)
             }
         } catch {
             await node.stop()

@@ -47,10 +47,7 @@ final class GatewayNode {
             control = try ControlServer(
                 node: node,
                 path: socket,
-                version: "",
-                accept: accept,
-                onNotice: { _ in },
-                onDown: {}
+                configuration: Daemon.Configuration(version: "", accept: accept)
             )
             try await control.start()
         } catch {
@@ -62,7 +59,7 @@ final class GatewayNode {
 
     private func publishGuests() async {
         repeat {
-            try? await control.setGuests(guests)
+            try? await control.daemon.setGuests(guests)
         } while (try? await Task.sleep(for: .milliseconds(250))) != nil
     }
 

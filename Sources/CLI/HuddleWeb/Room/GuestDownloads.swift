@@ -38,13 +38,15 @@ final class GuestDownloads {
     private static let readAhead: Int = 2 << 20
     private static let downloadLimit: Int = 64
 
-    /// The control server of the node that acts for the guests, while there is one.
-    weak var control: ControlServer?
+    private weak var daemon: Daemon?
     private var count: Int = 0
+
+    /// Fetches through the daemon of the node that acts for the guests, for as long as that exists.
+    func attach(to daemon: Daemon?) { self.daemon = daemon }
 
     /// Starts to stream the offer with an ID.
     func open(_ id: String) async throws -> Lease {
-        guard let (attachment, sharing) = try await control?.offer(id) else {
+        guard let (attachment, sharing) = try await daemon?.offer(id) else {
             throw HTTPError(503, "the host is not in the room")
         }
         guard await sharing.isAvailable(attachment) else {

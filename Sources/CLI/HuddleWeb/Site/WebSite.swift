@@ -165,7 +165,7 @@ package final class WebSite {
                 socket: gatewaySocket,
                 playback: playback
             )
-            downloads.control = gateway?.control
+            downloads.attach(to: gateway?.control.daemon)
             isBetweenRooms = false
         }
         gateway?.guests = access.tokens.withLock { $0.guestNames(onlyPresent: true) }

@@ -112,19 +112,19 @@ package enum AgentProcess {
     private static func serve(_ node: Node, version: String) async throws(Failure) -> ControlServer
     {
         let places: Places = node.configuration.places
+        let downloads: FilePath = FilePath(percentEncoded: places.data + "/downloads")
+        var services: Daemon.Configuration = Daemon.Configuration(
+            version: version,
+            accept: AcceptPolicy(mode: .ask, folder: downloads)
+        )
+        services.onDown = {
+            Terminal.log("a program asked its node to stop")
+            end()
+        }
         let server: ControlServer = try ControlServer(
             node: node,
             path: places.controlSocket,
-            version: version,
-            accept: AcceptPolicy(
-                mode: .ask,
-                folder: FilePath(percentEncoded: places.data + "/downloads")
-            ),
-            onNotice: { _ in },
-            onDown: {
-                Terminal.log("a program asked its node to stop")
-                end()
-            }
+            configuration: services
         )
         try await server.start()
         return server

@@ -1,0 +1,74 @@
+import Huddle
+
+/// Reads the members of a request, with errors that name them.
+///
+/// A fault does not stop the reading; the first one is thrown by ``finish()``.
+struct RequestFields {
+    let operation: String
+    /// The members that were asked for, whether or not the request has them.
+    private(set) var known: [String] = []
+
+    private let json: JSON
+    private var failure: ControlFailure?
+
+    init(_ json: JSON) { (self.json, operation) = (json, json["op"]?.text ?? "") }
+
+    func finish() throws(ControlFailure) { if let failure { throw failure } }
+
+    mutating func fail(_ failure: ControlFailure) { self.failure = self.failure ?? failure }
+
+    /// Returns a member of any type; `null` counts as absent.
+    mutating func any(_ key: String) -> JSON? {
+        known.append(key)
+        guard let field = json[key], field != .null else { return .none }
+        return field
+    }
+
+    /// Returns a member that `read` accepts; `expected` says what that is.
+    mutating func value<Value>(
+        _ key: String,
+        _ expected: String,
+        _ read: (JSON) -> Value?
+    ) -> Value? {
+        guard let field = any(key) else { return nil }
+        if let value = read(field) { return value }
+        fail(.request("'\(key)' of '\(operation)' must be \(expected)"))
+        return nil
+    }
+
+    mutating func text(_ key: String) -> String? { value(key, "a string", \.text) }
+
+    mutating func flag(_ key: String) -> Bool? { value(key, "true or false", \.flag) }
+
+    mutating func number(_ key: String) -> Int? {
+        value(key, "a whole number") { $0.whole.map(Int.init) }
+    }
+
+    mutating func texts(_ key: String) -> [String]? { list(key, "an array of strings", \.text) }
+
+    mutating func list<Element>(
+        _ key: String,
+        _ expected: String,
+        _ read: (JSON) -> Element?
+    ) -> [Element]? {
+        value(key, expected) { field in
+            let elements: [Element]? = field.elements?.compactMap(read)
+            return elements?.count == field.elements?.count ? elements : nil
+        }
+    }
+
+    /// Fails unless the member that was read last is there; `placeholder` then stands in for it.
+    mutating func require<Value>(_ value: Value?, or placeholder: Value) -> Value {
+        if value == nil { fail(.request("'\(operation)' requires '\(known.last ?? "")'")) }
+        return value ?? placeholder
+    }
+
+    mutating func required(_ key: String) -> String { require(text(key), or: "") }
+
+    mutating func count(_ key: String) -> Int {
+        let count: Int? = value(key, "a whole number") {
+            $0.whole.flatMap { $0 < 0 ? nil : Int($0) }
+        }
+        return require(count, or: 0)
+    }
+}

@@ -1,0 +1,322 @@
+package import Huddle
+import HuddleMeasurement
+
+/// The operations of the control socket, and the fields of each.
+package enum RequestTable {
+    /// The most messages in one request.
+    private static let batchLimit: Int = 4096
+
+    /// Decodes a request from its line, the parsed form of that, and the payloads that followed it.
+    package static func decode(
+        _ json: JSON,
+        line: [UInt8],
+        payloads: [[UInt8]]
+    ) throws(ControlFailure) -> ClientRequest {
+        var fields: RequestFields = RequestFields(json)
+        guard var body = read(&fields, payloads: payloads) else {
+            let name: String = fields.operation
+            throw .request(name.isEmpty ? "the request has no 'op'" : "unknown op '\(name)'")
+        }
+        try fields.finish()
+        if case .other(.startActivity(let activity, let title, _)) = body {
+            // An activity must not repeat a key, and its payload may be `null`.
+            guard let strict = try? JSON(parsing: line, uniqueKeys: true) else {
+                throw .repeatedKey
+            }
+            body = .other(
+                .startActivity(activity: activity, title: title, payload: strict["payload"])
+            )
+        }
+        return ClientRequest(
+            body,
+            tag: RequestTag(id: json["id"]),
+            byteCount: payloads.reduce(line.count) { $0 + $1.count + 64 }
+        )
+    }
+
+    /// Returns the sizes of the payloads that follow a request, even if it is otherwise invalid.
+    static func payloadLengths(in json: JSON) throws(ControlFailure) -> [Int] {
+        guard let field = json["length"], Request.Operation(rawValue: json["op"]?.text ?? "") == nil
+        else { return [] }
+        let items: [JSON] = field.elements ?? [field]
+        let lengths: [Int] = items.compactMap(\.whole).filter { $0 >= 0 }.map { Int($0) }
+        guard lengths.count == items.count, lengths.count <= batchLimit else {
+            throw .request(
+                "'length' must be a number of bytes, or an array of up to \(batchLimit) of them"
+            )
+        }
+        let limit: Int = Publication.byteLimit
+        guard lengths.reduce(0, { $0 + min($1, limit + 1) }) <= limit else {
+            let message: String = "a request may carry at most \(limit) bytes of messages"
+            throw ControlFailure("tooLarge", message, exit: 2)
+        }
+        return lengths
+    }
+
+    /// Reads every field of an operation; returns `nil` if there is no such operation.
+    static func read(_ fields: inout RequestFields, payloads: [[UInt8]]) -> ClientRequest.Body? {
+        switch fields.operation {
+        case "messages.publish": return .message(.publish(fields.publish(payloads)))
+        case "messages.subscribe":
+            let source: MessageRequest.Source = MessageRequest.Source(
+                session: fields.text("session") ?? "room",
+                channel: fields.channel(),
+                mode: fields.lane(),
+                acknowledges: fields.flag("acknowledge") == true
+            )
+            return .message(.subscription(.open(source)))
+        case "messages.ack":
+            return .message(
+                .subscription(
+                    .acknowledge(fields.count("subscription"), count: fields.count("count"))
+                )
+            )
+        case "messages.unsubscribe":
+            return .message(.subscription(.close(fields.count("subscription"))))
+        default:
+            return Request.Operation(rawValue: fields.operation).map { .other(read($0, &fields)) }
+        }
+    }
+
+    private static func read(
+        _ operation: Request.Operation,
+        _ fields: inout RequestFields
+    ) -> Request {
+        switch operation {
+        case .status: .status
+        case .peers: .peers
+        case .sessions: .sessions
+        case .down: .down
+        case .subscribe:
+            .subscribe(
+                topic: fields.required("topic"),
+                session: fields.text("session"),
+                key: fields.text("key")
+            )
+
+        case .createRoom: .createRoom(name: fields.required("name"))
+        case .joinRoom:
+            .joinRoom(
+                target: fields.required("target"),
+                at: fields.text("at"),
+                addresses: fields.texts("addresses")
+            )
+        case .dialMembers:
+            .dialMembers(addresses: fields.require(fields.texts("addresses"), or: []))
+        case .adoptPrimary: .adoptPrimary
+        case .leaveRoom: .leaveRoom
+        case .removeMember: .removeMember(member: fields.required("member"))
+        case .closeRoom: .closeRoom
+        case .verifyKey: .verifyKey(fingerprint: fields.required("fingerprint"))
+
+        case .openInvite:
+            .openInvite(
+                uses: fields.number("uses"),
+                seconds: fields.number("seconds"),
+                isForProgram: fields.flag("isForProgram")
+            )
+        case .listInvites: .listInvites
+        case .closeInvites: .closeInvites(slot: fields.number("slot"))
+
+        case .setFault:
+            .setFault(
+                cut: fields.texts("cut"),
+                to: fields.texts("to"),
+                conditions: fields.text("conditions"),
+                direction: fields.text("direction"),
+                duration: fields.text("duration")
+            )
+        case .removeFault: .removeFault(number: fields.require(fields.number("number"), or: 0))
+        case .clearFaults: .clearFaults(cutsOnly: fields.flag("cutsOnly"))
+        case .listFaults: .listFaults
+        case .probe:
+            .probe(
+                plan: fields.require(
+                    fields.value("plan", "a probe plan", plan),
+                    or: ProbePlan(peer: "")
+                )
+            )
+
+        case .sendChat: .sendChat(text: fields.required("text"), guest: fields.text("guest"))
+        case .listNotices: .listNotices
+        case .answerNotice:
+            .answerNotice(number: fields.any("number"), isAccepted: fields.flag("isAccepted"))
+
+        case .sendFile:
+            .sendFile(
+                path: fields.required("path"),
+                more: fields.texts("more"),
+                to: fields.texts("to"),
+                guest: fields.text("guest")
+            )
+        case .acceptFile: .acceptFile(file: fields.required("file"), folder: fields.text("folder"))
+        case .declineFile: .declineFile(file: fields.required("file"))
+        case .removeFile: .removeFile(file: fields.required("file"))
+        case .listFiles: .listFiles(ids: fields.texts("ids"))
+
+        case .getValue:
+            .getValue(
+                key: fields.required("key"),
+                session: fields.text("session"),
+                local: fields.flag("local")
+            )
+        case .listValues: .listValues(session: fields.text("session"), local: fields.flag("local"))
+        case .importValues:
+            .importValues(
+                values: fields.require(
+                    fields.list("values", "an array of keys with values", entry),
+                    or: []
+                ),
+                session: fields.text("session"),
+                replace: fields.flag("replace"),
+                more: fields.flag("more")
+            )
+        case .setValue:
+            .setValue(
+                key: fields.required("key"),
+                value: fields.required("value"),
+                session: fields.text("session"),
+                ifAbsent: fields.flag("ifAbsent"),
+                expect: fields.text("expect"),
+                ifRevision: fields.text("ifRevision"),
+                encoding: fields.text("encoding")
+            )
+        case .deleteValue:
+            .deleteValue(
+                key: fields.required("key"),
+                session: fields.text("session"),
+                ifAbsent: fields.flag("ifAbsent"),
+                expect: fields.text("expect"),
+                ifRevision: fields.text("ifRevision")
+            )
+        case .listConflicts:
+            .listConflicts(session: fields.text("session"), local: fields.flag("local"))
+        case .acknowledgeConflict:
+            .acknowledgeConflict(
+                key: fields.text("key"),
+                about: fields.text("about"),
+                session: fields.text("session"),
+                local: fields.flag("local")
+            )
+
+        case .startActivity:
+            .startActivity(
+                activity: fields.required("activity"),
+                title: fields.text("title"),
+                payload: fields.any("payload")
+            )
+        case .startSession: .startSession(activity: fields.required("activity"))
+        case .joinSession: .joinSession(session: fields.required("session"))
+        case .leaveSession: .leaveSession(session: fields.required("session"))
+        case .endSession: .endSession(session: fields.required("session"))
+
+        case .openMessages:
+            .openMessages(
+                session: fields.required("session"),
+                channel: fields.text("channel"),
+                lane: fields.any("lane")
+            )
+        case .listMessages:
+            .listMessages(
+                session: fields.required("session"),
+                channel: fields.text("channel"),
+                lane: fields.any("lane")
+            )
+        case .sendMessage:
+            .sendMessage(
+                session: fields.required("session"),
+                channel: fields.text("channel"),
+                lane: fields.any("lane"),
+                text: fields.required("text"),
+                bytes: fields.any("bytes"),
+                key: fields.any("key"),
+                latest: fields.flag("latest")
+            )
+        }
+    }
+
+    private static func entry(_ json: JSON) -> ValueInfo? {
+        var fields: RequestFields = RequestFields(json)
+        let entry: ValueInfo = ValueInfo(
+            importing: fields.required("key"),
+            value: fields.text("value"),
+            encoding: fields.text("encoding")
+        )
+        return (try? fields.finish()).map { entry }
+    }
+
+    private static func plan(_ json: JSON) -> ProbePlan? {
+        var fields: RequestFields = RequestFields(json)
+        var plan: ProbePlan = ProbePlan(peer: fields.required("peer"))
+        plan.count = fields.require(fields.number("count"), or: 0)
+        plan.size = fields.require(fields.number("size"), or: 0)
+        plan.intervalMilliseconds = fields.require(
+            fields.value("intervalMilliseconds", "", \.double),
+            or: 0
+        )
+        plan.lane = fields.require(
+            fields.value("lane", "") { $0.text.flatMap(ProbePlan.Lane.init) },
+            or: .fast
+        )
+        plan.load = fields.value("load", "") { $0.text.flatMap(ProbePlan.Load.init) }
+        return (try? fields.finish()).map { plan }
+    }
+}
+
+// The fields of the message operations.
+extension RequestFields {
+    fileprivate mutating func publish(_ payloads: [[UInt8]]) -> MessageRequest.Publish {
+        let text: String? = text("text")
+        _ = any("length")
+        if (text == nil) == payloads.isEmpty {
+            fail(.request("'messages.publish' requires either 'text' or 'length'"))
+        }
+        var request: MessageRequest.Publish = MessageRequest.Publish(
+            Publication(text.map { [Array($0.utf8)] } ?? payloads, on: channel())
+        )
+        let levels: KeyValuePairs<String, Confirmation> = [
+            "accepted": .accepted, "delivered": .delivered, "processed": .processed,
+        ]
+        let level: Confirmation? = value("confirm", "accepted, delivered or processed") { field in
+            levels.first { $0.key == field.text }?.value
+        }
+        let mode: DeliveryMode = lane()
+        let key: UInt64 =
+            value("key", "a whole number") { $0.whole.flatMap(UInt64.init(exactly:)) } ?? 0
+        let isLatest: Bool = flag("latest") ?? false
+        if mode == .unreliable, level ?? .accepted != .accepted {
+            fail(.request("the fast lane confirms nothing; omit 'confirm'"))
+        }
+        if key == 0 ? isLatest : mode != .unreliable || payloads.count > 1 {
+            fail(
+                .request("'key' needs the fast lane and a single message, and 'latest' needs 'key'")
+            )
+        }
+        request.to = value("to", "an array of 1 to 64 strings") { field in
+            let names: [String] = field.elements?.compactMap(\.text) ?? []
+            return names.count == field.elements?.count && (1...64).contains(names.count)
+                ? names : nil
+        }
+        request.session = self.text("session") ?? "room"
+        request.confirmation = mode == .unreliable ? .accepted : level ?? .delivered
+        (request.publication.mode, request.publication.waitsUntilRead) = (mode, level == .processed)
+        (request.publication.key, request.publication.isLatest) = (key, isLatest)
+        return request
+    }
+
+    fileprivate mutating func channel() -> String {
+        let (name, limit): (String, Int) = (required("channel"), Publication.channelLimit)
+        if name.utf8.count > limit || name.hasPrefix("huddle.") {
+            let message: String =
+                "a channel's name has at most \(limit) bytes, and does not begin with 'huddle.'"
+            fail(ControlFailure("badChannel", message, exit: 2))
+        }
+        return name
+    }
+
+    fileprivate mutating func lane() -> DeliveryMode {
+        value("lane", "reliable or fast") {
+            $0.text == "fast" ? .unreliable : $0.text == "reliable" ? .reliable : nil
+        } ?? .reliable
+    }
+}

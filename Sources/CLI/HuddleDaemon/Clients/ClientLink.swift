@@ -1,0 +1,28 @@
+package import Huddle
+
+/// What a daemon tells a client.
+package enum ClientOutput: Sendable {
+    package typealias Body = any Encodable & Sendable
+
+    case response(RequestTag, Body?)
+    case failure(RequestTag, ControlFailure)
+    case event(EventKind, Body)
+    /// Sent only while the link ``ClientLink/isDrained``.
+    case messages([Message], subscription: Int)
+}
+
+/// The way from a daemon to one client: a socket, or a simulated program.
+///
+/// It is called on the node's thread, and must not call the client back from there.
+package protocol ClientLink: Sendable {
+    /// Whether the client has taken all output; ``Client/didDrain()`` reports a change to that.
+    var isDrained: Bool { get }
+    /// Whether the client has gone.
+    var isOver: Bool { get }
+
+    func send(_ output: ClientOutput)
+    /// Stops or resumes the reading of requests.
+    func setPaused(_ isPaused: Bool)
+    /// Called after requests have started that a client left behind when it went.
+    func closeIfOver()
+}

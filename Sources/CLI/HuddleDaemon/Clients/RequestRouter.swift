@@ -1,0 +1,225 @@
+import Huddle
+import HuddleMeasurement
+import MeshCrypto
+import MeshNet
+import MeshStore
+import MeshWire
+
+/// Passes one client's requests to the services, and owns what the client has opened there.
+actor RequestRouter: LoopActor {
+    nonisolated let loop: EventLoop
+    private let services: Services
+    private let onDown: @Sendable () -> Void
+    /// Created by the first request that needs them.
+    private var (publisher, subscriptions): (Publisher?, SubscriptionTable?)
+    private let watches: ValueWatches
+    /// The parts of a `values.import` so far.
+    private var importBatch: ImportBatch = ImportBatch()
+    /// The chat's history, which must follow the response to its subscription.
+    private var history: [ChatEvent] = []
+
+    private var node: Node { services.node }
+
+    init(_ services: Services, onDown: @escaping @Sendable () -> Void) {
+        (self.services, self.onDown, loop) = (services, onDown, services.node.loop)
+        watches = ValueWatches(node: services.node, rooms: services.rooms)
+    }
+
+    func close(_ client: Client) {
+        publisher.take()?.assumeIsolated { $0.close() }
+        subscriptions.take()?.assumeIsolated { $0.close() }
+        watches.assumeIsolated { $0.close() }
+        services.collectors.assumeIsolated { $0.close(for: client) }
+        services.events.assumeIsolated { $0.remove(client) }
+    }
+
+    func route(_ request: MessageRequest, tag: RequestTag, of client: Client) {
+        switch request {
+        case .publish(let request):
+            publisher =
+                publisher
+                ?? Publisher(
+                    for: client,
+                    node: node,
+                    names: services.names,
+                    sessions: services.sessions
+                )
+            publisher?.assumeIsolated { $0.publish(request, tag: tag) }
+        case .subscription(let request):
+            subscriptions =
+                subscriptions
+                ?? SubscriptionTable(for: client, node: node, sessions: services.sessions)
+            subscriptions?.assumeIsolated { $0.handle(request, tag: tag) }
+        }
+    }
+
+    /// Executes a request and sends its response.
+    func respond(
+        to request: Request,
+        tag: RequestTag,
+        of client: Client,
+        receivedAt arrival: Instant
+    ) async {
+        do {
+            let body: ClientOutput.Body? = try await perform(request, client, receivedAt: arrival)
+            client.link.send(.response(tag, body))
+        } catch {
+            client.link.send(.failure(tag, ControlFailure(describing: error)))
+        }
+        for line in exchange(&history, with: []) { client.link.send(.event(.chat, line)) }
+    }
+
+    /// Returns the body of the response, if it has one.
+    ///
+    /// A step that waits before the request has taken effect must run in ``Client/holding(_:_:)``.
+    private func perform(
+        _ request: Request,
+        _ client: Client,
+        receivedAt arrival: Instant
+    ) async throws -> ClientOutput.Body? {
+        let (rooms, files, values, sessions) = (
+            services.rooms, services.files, services.values, services.sessions
+        )
+        switch request {
+        case .status: return await services.status.status()
+        case .peers: return try await services.status.peers()
+        case .sessions: return SessionList(sessions: await services.status.sessions())
+        case .down:
+            defer { onDown() }
+            return await rooms.prepareShutdown()
+        case .subscribe(let topic, let session, let key):
+            try await subscribe(client, to: topic, session: session, key: key)
+
+        case .createRoom(let name):
+            return EnteredRoom(room: try await node.createRoom(named: name).name)
+        case .joinRoom(let target, let address, let more):
+            let addresses: [String] = [address].compactMap(\.self) + (more ?? [])
+            return try await rooms.join(target, at: addresses, for: client)
+        case .dialMembers(let addresses): return try await rooms.dial(addresses)
+        case .adoptPrimary: return try await PrimaryAdoption(node: node).run()
+        case .leaveRoom: return try await rooms.leave()
+        case .removeMember(let member): return try await rooms.remove(member)
+        case .closeRoom: try await node.requireRoom().node.closeRoster()
+        case .verifyKey(let fingerprint): return try await services.names.verify(fingerprint)
+
+        case .openInvite(let uses, let seconds, let isForProgram):
+            return try await services.invites.open(
+                uses: uses ?? 1,
+                lifetime: .seconds(seconds ?? 600),
+                isForProgram: isForProgram == true
+            )
+        case .listInvites: return await services.invites.list()
+        case .closeInvites(let slot): await node.closeInvites(slot: slot)
+
+        case .setFault(let cut, let to, let conditions, let direction, let duration):
+            return try await services.faults.set(
+                conditions,
+                to: to ?? [],
+                cut: cut ?? [],
+                direction: direction,
+                duration: duration,
+                for: client
+            )
+        case .removeFault(let number): return try await services.faults.remove(number)
+        case .clearFaults(let cutsOnly): return await services.faults.clear(cutsOnly == true)
+        case .listFaults: return await services.faults.list()
+        case .probe(let plan):
+            try await LinkProbe(node: node, names: services.names, probes: services.probes)
+                .run(plan) { client.link.send(.event(.sample, $0)) }
+
+        case .sendChat(let text, let guest):
+            return try await services.chat.send(text, guest: guest, for: client, since: arrival)
+        case .listNotices: return await services.notices.list()
+        case .answerNotice(let number, let isAccepted):
+            let chosen: Int? = number?.whole.map { Int($0) }
+            return try await services.notices.answer(chosen, accepting: isAccepted == true)
+
+        case .sendFile(let path, let more, let to, let guest):
+            return try await files.send([path] + (more ?? []), to: to ?? [], guest: guest)
+        case .acceptFile(let file, let folder):
+            let target: FilePath? = folder.map(FilePath.init(percentEncoded:))
+            return FileReply(file: try await files.accept(file, into: target))
+        case .declineFile(let file): return FileReply(file: try await files.decline(file))
+        case .removeFile(let file): return FileReply(file: try await files.remove(file))
+        case .listFiles(let ids): return try await files.list(ids: ids.map(Set.init))
+
+        case .getValue(let key, let session, let local):
+            return try await values.get(key, in: session, isLocal: local == true)
+        case .listValues(let session, let local):
+            return try await values.list(in: session, isLocal: local == true)
+        case .importValues(let part, let session, let replace, let more):
+            guard let batch = try collect(part, isLast: more != true) else { break }
+            return try await values.apply(batch, in: session, replacing: replace == true, client)
+        case .setValue(let key, let text, let session, let absent, let old, let revision, let code):
+            let bytes: [UInt8] = try ValueInfo.bytes(of: text, encoding: code)
+            let expected: Values.Expectation = try .init(absent, old, revision)
+            return try await values.set(key, to: bytes, in: session, if: expected, client)
+        case .deleteValue(let key, let session, let absent, let old, let revision):
+            let expected: Values.Expectation = try .init(absent, old, revision)
+            return try await values.delete(key, in: session, if: expected, client)
+        case .listConflicts(let session, let local):
+            return try await services.conflicts.list(session, local)
+        case .acknowledgeConflict(let key, let about, let session, let local):
+            let subject: String = about ?? "value"
+            return try await services.conflicts.acknowledge(
+                key ?? "",
+                about: subject,
+                session,
+                local
+            )
+
+        case .startActivity(let activity, let title, let payload):
+            return try await Activities(node: node).start(activity, title, payload: payload ?? [:])
+        case .startSession(let activity): return try await sessions.start(activity)
+        case .joinSession(let name): return await JoinedSession(try sessions.join(name))
+        case .leaveSession(let name): try await sessions.find(name).leave()
+        case .endSession(let name): try await sessions.find(name).end()
+
+        case .openMessages(let session, let channel, let lane):
+            try await services.collectors.open(.init(session, channel, lane), for: client)
+        case .listMessages(let session, let channel, let lane):
+            return try await services.collectors.list(.init(session, channel, lane), for: client)
+        case .sendMessage(let name, let channel, let lane, let text, let size, let key, let latest):
+            try await services.collectors.send(
+                text,
+                paddedTo: size?.whole ?? 0,
+                on: .init(name, channel, lane),
+                key: UInt64(clamping: key?.whole ?? 0),
+                isLatest: latest == true
+            )
+        }
+        return nil
+    }
+
+    private func subscribe(
+        _ client: Client,
+        to name: String,
+        session: String?,
+        key: String?
+    ) async throws {
+        guard name != "values" else {
+            let values: Values = try await services.values.read(session, isLocal: true)
+            return try await watches.add(values, session: session, key: key, for: client)
+        }
+        guard let topic = EventBus.Topic(rawValue: name) else {
+            throw ControlFailure.request(
+                "unknown topic '\(name)'; use chat, invites, notices, room or values"
+            )
+        }
+        if topic == .chat {
+            _ = try await client.holding(.room) { try await services.chat.enter() }
+            history += await services.chat.history
+        } else {
+            _ = try await node.requireRoom()
+        }
+        await services.events.subscribe(client, to: topic)
+    }
+
+    /// Adds a part to the import, and returns the whole after the last one.
+    private func collect(_ values: [ValueInfo], isLast: Bool) throws -> ImportBatch? {
+        try Task.checkCancellation()
+        defer { if isLast { importBatch = ImportBatch() } }
+        try importBatch.add(values)
+        return isLast ? importBatch : nil
+    }
+}

@@ -1,0 +1,124 @@
+package import Huddle
+import HuddleMeasurement
+package import MeshNet
+import MeshWire
+
+/// Runs a node's services for any number of clients: requests go in, responses and events come out.
+///
+/// It has no socket, and waits only on the node's clock, so a simulation can run it.
+package actor Daemon: LoopActor {
+    package struct Configuration: Sendable {
+        /// The program's version, as `status` reports it.
+        package var version: String
+        package var accept: AcceptPolicy
+        /// Writes a line to the node's log.
+        package var log: @Sendable (String) -> Void = { _ in }
+        /// Called for each notice from a member.
+        package var onNotice: @Sendable (NoticeInfo) -> Void = { _ in }
+        /// Called after a change with the offers that have arrived, and all that await a decision.
+        package var onOffers: @Sendable ([OfferSummary], [OfferSummary]) -> Void = { _, _ in }
+        /// Called when a client asks the node to stop.
+        package var onDown: @Sendable () -> Void = {}
+
+        package init(version: String, accept: AcceptPolicy) {
+            (self.version, self.accept) = (version, accept)
+        }
+    }
+
+    package nonisolated let loop: EventLoop
+    private nonisolated let services: Services
+    private nonisolated let configuration: Configuration
+    /// The storage problems that have been logged and still hold.
+    private var loggedProblems: [String] = []
+
+    private var node: Node { services.node }
+
+    package init(node: Node, configuration: Configuration) {
+        (loop, self.configuration) = (node.loop, configuration)
+        services = Services(node: node, configuration: configuration)
+    }
+
+    package func start() async {
+        for message in services.names.damage + [services.files.damage].compactMap(\.self) {
+            await node.noteDamage(message)
+        }
+        let updates: MailboxSequence<RoomUpdate> = await node.updates()
+        let tasks: BackgroundTasks = services.tasks
+        await tasks.run { for await update in updates { await self.handle(update) } }
+        await tasks.run { await self.services.notices.run() }
+        await tasks.run { await self.services.probes.run() }
+        await tasks.run { await self.services.files.run() }
+        await tasks.run { await self.services.names.run() }
+        await tasks.run { await self.maintain() }
+    }
+
+    /// Stores what is not stored yet, and ends the services; each client is closed by its owner.
+    package func stop() async {
+        await services.names.save()
+        await services.files.flush()
+        await services.tasks.cancelAll()
+    }
+
+    /// Adds a client, whose responses and events go to `link`.
+    package nonisolated func connect(_ link: any ClientLink) -> Client {
+        let router: RequestRouter = RequestRouter(services, onDown: configuration.onDown)
+        return Client(link: link, router: router, node: services.node)
+    }
+
+    /// Notes that the node's room was just made and is nobody's yet.
+    package func noteUnused(room: String) async { await services.rooms.noteUnused(room) }
+
+    /// Shows the members which browser guests this node acts for.
+    package func setGuests(_ names: [String]) async throws {
+        try await services.chat.setGuests(names)
+    }
+
+    /// Returns the offer with an ID, and the session through which it can be fetched.
+    package func offer(_ id: String) async throws -> (Attachment, FileSharing) {
+        try await services.files.offer(id)
+    }
+
+    /// Passes a change of the room to the services and the subscribers that it concerns.
+    private func handle(_ update: RoomUpdate) async {
+        let events: EventBus = services.events
+        switch update {
+        case .inviteUsed(let slot, let guest): await services.invites.noteUse(of: slot, by: guest)
+        case .inviteBurned(let slot, let reason): await services.invites.noteEnd(of: slot, reason)
+        case .view(let view): await services.rooms.announce(view)
+        case .merged(let summary): await events.publish(.merged, MergeEvent(summary), on: .room)
+        case .conflictFound(let conflict):
+            await events.publish(.conflict, services.conflicts.describe(conflict), on: .room)
+        case .conflictSettled(let session, let subject, let key):
+            await events.publish(.settled, SettledConflict(session, subject, key: key), on: .room)
+        case .left:
+            await services.chat.forgetRoom()
+            await services.notices.forgetRoom()
+            await services.rooms.announceDeparture()
+        default: break
+        }
+        await services.chat.enterIfStarted()
+    }
+
+    private func maintain() async {
+        while (try? await node.pause(for: .seconds(1))) != nil {
+            await repairStorage()
+            await services.names.tick()
+            await services.invites.announceClosed()
+            if let (arrived, waiting) = await services.files.takeArrivals() {
+                configuration.onOffers(arrived, waiting)
+            }
+        }
+    }
+
+    /// Restores the room's deleted files, and logs what is wrong with them.
+    private func repairStorage() async {
+        await node.repairStorage()
+        var problems: [String] = await node.storageNotes
+        if await node.storeFailure != nil {
+            problems.append("the room cannot be stored; see 'huddle status'")
+        }
+        if await node.isStale { problems.append(Node.staleWarning) }
+        for line in problems where !loggedProblems.contains(line) { configuration.log(line) }
+        loggedProblems = problems
+    }
+}

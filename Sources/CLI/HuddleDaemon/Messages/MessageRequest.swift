@@ -1,0 +1,35 @@
+package import Huddle
+
+/// A request that sends or receives whole messages; these are the most frequent, and start no task.
+package enum MessageRequest: Sendable {
+    package struct Publish: Sendable {
+        package var publication: Publication
+        package var session: String = "room"
+        /// Names or fingerprints; `nil` selects everybody.
+        package var to: [String]?
+        package var confirmation: Confirmation = .delivered
+
+        package init(_ publication: Publication) { self.publication = publication }
+    }
+
+    package struct Source: Sendable {
+        let (session, channel): (String, String)
+        let mode: DeliveryMode
+        /// Whether the client confirms its messages, rather than the socket by taking them.
+        let acknowledges: Bool
+
+        package init(session: String, channel: String, mode: DeliveryMode, acknowledges: Bool) {
+            (self.session, self.channel, self.mode) = (session, channel, mode)
+            self.acknowledges = acknowledges && mode == .reliable
+        }
+    }
+
+    package enum Subscription: Sendable {
+        case open(Source)
+        case acknowledge(Int, count: Int)
+        case close(Int)
+    }
+
+    case publish(Publish)
+    case subscription(Subscription)
+}

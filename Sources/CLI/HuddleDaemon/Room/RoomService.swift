@@ -1,0 +1,213 @@
+import FoundationEssentials
+import Huddle
+import MeshCrypto
+import MeshEngine
+import MeshNet
+import MeshWire
+
+/// Takes the node into rooms and out of them, and tells the subscribers.
+actor RoomService: LoopActor {
+    nonisolated let loop: EventLoop
+    /// The public identifier of the room that a client has made the node leave.
+    private(set) var leftRoom: String?
+
+    private let node: Node
+    private let names: NameService
+    private let invites: InviteService
+    private let events: EventBus
+    /// The room that `huddle up` made because there was none, until it gives way to an invitation.
+    private var unusedRoom: String?
+    /// Whether a join is taking the node out of its unused room and into another one.
+    private var isReplacingRoom: Bool = false
+
+    init(node: Node, names: NameService, invites: InviteService, events: EventBus) {
+        (self.node, self.names, self.invites, self.events) = (node, names, invites, events)
+        loop = node.loop
+    }
+
+    // MARK: Entering
+
+    func join(
+        _ text: String,
+        at addresses: [String],
+        for client: Client
+    ) async throws -> EnteredRoom {
+        let parsed: [SocketAddress] = try Self.parse(addresses)
+        var invitation: Invitation = try Invitation(text)
+        invitation.addresses = parsed
+        let unused: String? = await client.holding(.room) { await leaveUnusedRoom() }
+        defer { if unused != nil { isReplacingRoom = false } }
+        let room: Room
+        do throws(JoinError) {
+            room = try await node.join(invitation)
+        } catch {
+            // As after 'up': the room that was left held nothing and nobody. Who stopped the
+            // attempt by 'huddle leave' wants no room at all.
+            if let unused, error != .cancelled {
+                unusedRoom = try? await node.createRoom(named: unused).name
+            }
+            if unused != nil, await node.room == nil { await announceDeparture(isReplaced: false) }
+            throw error
+        }
+        return await describe(room)
+    }
+
+    /// Waits until a member answers at one of the addresses and is in this node's view.
+    func dial(_ texts: [String]) async throws -> EnteredRoom {
+        let addresses: [SocketAddress] = try Self.parse(texts)
+        let room: Room = try await node.requireRoom()
+        await node.dial(addresses)
+        for _ in 0..<200 {
+            let found: [NodeID] = await node.peers(at: addresses)
+            if await room.view?.members.contains(where: found.contains) == true {
+                return await describe(room)
+            }
+            try await node.pause(for: .milliseconds(50))
+        }
+        throw addresses.first.map(JoinError.unreachable) ?? .notFound
+    }
+
+    private static func parse(_ addresses: [String]) throws(ControlFailure) -> [SocketAddress] {
+        try addresses.prefix(64).map { text throws(ControlFailure) in
+            if let address = SocketAddress(text), address.relayed == nil { return address }
+            throw ControlFailure(
+                "mistyped",
+                "'\(text)' is not a valid address; use the form 192.168.1.20:41002 "
+                    + "or [fe80::1%2]:41002",
+                exit: 2
+            )
+        }
+    }
+
+    private func describe(_ room: Room) async -> EnteredRoom {
+        let others: [Member] = await room.members.filter { !$0.isLocal && $0.isPresent }
+        await node.finishSaving()
+        return await EnteredRoom(
+            room: room.name,
+            members: others.map { $0.node.displayName($0.name) },
+            storeFailure: node.storeFailure
+        )
+    }
+
+    // MARK: The unused room
+
+    func noteUnused(_ room: String) { unusedRoom = room }
+
+    /// A room is in use if somebody ever entered it, an invitation is open, or it holds a value.
+    func isRoomUnused() async -> Bool {
+        guard let room = await node.room, room.name == unusedRoom,
+            await node.wasAlwaysAlone, await node.admittedKeys.count == 1,
+            await node.status.openInvites == 0
+        else { return false }
+        return await !hasValues(room)
+    }
+
+    /// Waits for the room that takes the place of an unused one; `nil` if no such change is under way.
+    func replacement() async -> Room? {
+        guard isReplacingRoom else { return nil }
+        while isReplacingRoom {
+            guard (try? await node.pause(for: .milliseconds(20))) != nil else { return nil }
+        }
+        return await node.room
+    }
+
+    /// Leaves the room that nobody has used, so that a guest need not, and returns its name.
+    private func leaveUnusedRoom() async -> String? {
+        guard await isRoomUnused(), !isReplacingRoom else { return nil }
+        isReplacingRoom = true
+        // A failure to leave shows at once, as `alreadyInRoom`.
+        let name: String? = (try? await node.room?.leave()) == nil ? nil : unusedRoom.take()
+        isReplacingRoom = name != nil
+        return name
+    }
+
+    // MARK: Leaving
+
+    func leave() async throws -> LeftRoom {
+        // A failure is reported after leaving, so that it cannot keep the node in the room.
+        let removal: Result<Void, any Error> = Result {
+            try LocalRoom.removeLegacyKeys(in: node.configuration.places)
+        }
+        let entry: RoomEntry? = await node.entry
+        if entry == nil, await node.room == nil {
+            try removal.get()
+            throw HuddleError.noRoom
+        }
+        let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone(isLeaving: true))
+        leftRoom = await node.publicRoomID()
+        let kept: String? = try await node.leaveRoom()
+        if case .failure(var failure as ControlFailure) = removal {
+            failure.message = "left the room, but \(failure.message)"
+            throw failure
+        }
+        return LeftRoom(
+            room: entry == .joining ? nil : name,
+            stopped: entry?.rawValue,
+            losesValues: isAlone && kept == nil ? true : nil,
+            keptDatabase: kept
+        )
+    }
+
+    /// Removes the member with this name, fingerprint or start of a fingerprint.
+    func remove(_ text: String) async throws -> MemberKey {
+        let room: Room = try await node.requireRoom()
+        let directory: MemberDirectory = await names.directory()
+        let key: NodeID = try directory.resolve(text, in: .members)
+        try await room.remove(key)
+        return directory.describe(key)
+    }
+
+    /// Stores the room, and says what a stop means for it.
+    func prepareShutdown() async -> Shutdown {
+        await node.finishSaving()
+        // The room that the next 'up' goes back to, which need not be one that this node is in.
+        let room: String? = await node.roomToResume()
+        let isStored: Bool =
+            await node.storeFailure == nil && node.configuration.makeDatabase != nil
+        return Shutdown(
+            pid: ProcessInfo.processInfo.processIdentifier,
+            resumes: room,
+            losesValues: await holdsValuesAlone(isLeaving: false) && !isStored
+        )
+    }
+
+    /// Whether the room has values, and nobody else who is there to keep them.
+    ///
+    /// A node that leaves takes its programs along.
+    private func holdsValuesAlone(isLeaving: Bool) async -> Bool {
+        guard let room = await node.room,
+            await !room.members.contains(where: { [id = node.id] in
+                !$0.isLocal && $0.isPresent && !(isLeaving && $0.owner == id)
+            })
+        else { return false }
+        return await hasValues(room)
+    }
+
+    private func hasValues(_ room: Room) async -> Bool {
+        for session in await room.sessions where await !session.values.all.isEmpty { return true }
+        return false
+    }
+
+    // MARK: Events
+
+    func announce(_ view: RoomView) async {
+        var event: ViewEvent = ViewEvent(
+            epoch: view.epoch.description,
+            size: view.members.count,
+            isUsable: view.isUsable
+        )
+        if let leader = view.leader { event.leader = await names.directory().name(of: leader) }
+        await events.publish(.view, event, on: .room)
+    }
+
+    /// Tells the subscribers that the node's room is gone, unless the node itself is stopping.
+    func announceDeparture(isReplaced: Bool? = nil) async {
+        guard await !node.isStopped else { return }
+        let event: DepartureEvent = DepartureEvent(
+            reason: await node.departureFailure.message,
+            isReplaced: isReplaced ?? isReplacingRoom
+        )
+        await invites.noteDeparture(event.reason)
+        await events.publish(.roomLeft, event, on: .room)
+    }
+}

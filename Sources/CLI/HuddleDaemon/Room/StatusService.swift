@@ -1,0 +1,226 @@
+import FoundationEssentials
+import Huddle
+import MeshCrypto
+import MeshEngine
+import MeshFaults
+import MeshStore
+import MeshTransport
+import MeshWire
+
+/// Describes the node, its room, its sessions and its peers.
+struct StatusService: Sendable {
+    private let node: Node
+    private let version: String
+    private let started: Instant
+    private let names: NameService
+    private let chat: ChatService
+    private let files: FileService
+    private let rooms: RoomService
+    private let faults: FaultService
+
+    init(
+        node: Node,
+        version: String,
+        names: NameService,
+        chat: ChatService,
+        files: FileService,
+        rooms: RoomService,
+        faults: FaultService
+    ) {
+        (self.node, self.version, started, self.names) = (node, version, node.instant, names)
+        (self.chat, self.files, self.rooms, self.faults) = (chat, files, rooms, faults)
+    }
+
+    func status() async -> Status {
+        let status = await node.status
+        let incompatible: [Status.Mismatch] = status.versionMismatches.map {
+            Status.Mismatch(address: "\($0.address)", protocolVersion: Int($0.version))
+        }
+        let directory: MemberDirectory = await names.directory()
+        let keyChanges: [KeyChange] = directory.keyChanges
+        return await Status(
+            node: Status.Process(
+                name: node.configuration.displayName,
+                fingerprint: node.id.fingerprint,
+                port: node.port,
+                pid: ProcessInfo.processInfo.processIdentifier,
+                version: version,
+                protocolVersion: Int(MessageType.version),
+                uptime: (node.instant - started).components.seconds,
+                isLoopback: node.configuration.reach == .loopback,
+                interfaces: node.configuration.interfaces?.sorted(),
+                bufferBytes: node.bufferBytes,
+                downloadFolder: files.policy.folder.percentEncoded
+            ),
+            room: room(status, directory),
+            sessions: sessions(),
+            invites: node.openSlots.map { $0 < 10 ? "0\($0)" : "\($0)" },
+            incompatible: incompatible.isEmpty ? nil : incompatible,
+            faults: node.withFaults(\.entries.isEmpty) ? nil : faults.list(),
+            storeFailure: node.storeFailure,
+            damagedDatabase: node.damagedDatabase,
+            storageNotes: node.storageNotes.isEmpty ? nil : node.storageNotes,
+            isStale: node.isStale ? true : nil,
+            keyChanges: keyChanges.isEmpty ? nil : keyChanges,
+            messages: node.messageStatistics,
+            isCloned: status.replacedAt.flatMap {
+                status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
+            },
+            admitsAnyKey: node.admitsAnyKey ? true : nil,
+            leftRoom: rooms.leftRoom,
+            offers: files.waitingOffers()
+        )
+    }
+
+    private func room(_ status: EngineStatus, _ directory: MemberDirectory) async -> Status.Room? {
+        let phase: Status.Phase =
+            switch status.phase {
+            case .none: .none
+            case .connecting: .connecting
+            case .joined: .joined
+            case .left: .left
+            }
+        guard let room = await node.room else {
+            if await node.isEvicted { return Status.Room(phase: .left, reason: LogEvent.evicted) }
+            if case .left(let exit) = status.phase, let reason = exit.explanation {
+                return Status.Room(phase: phase, reason: reason)
+            }
+            guard phase == .connecting else { return nil }
+            return Status.Room(phase: phase, name: await node.nameOfRoom)
+        }
+        let view = await room.view
+        var members: [Status.Member] = []
+        for member in await room.members {
+            let guests: [String] = await chat.guests(of: member)
+            members.append(
+                Status.Member(
+                    name: directory.name(of: member.node),
+                    fingerprint: member.node.fingerprint,
+                    isPresent: member.isPresent,
+                    isLeader: member.isLeader,
+                    isLocal: member.isLocal,
+                    owner: member.owner?.fingerprint,
+                    guests: guests.isEmpty ? nil : guests
+                )
+            )
+        }
+        // The engine's figure is current, unlike the view's, but includes members that it only hears.
+        let quorum: Status.Quorum? = status.view?.suspension.map {
+            Status.Quorum(
+                have: min($0.have, max(members.count(where: \.isPresent), 1)),
+                need: $0.need
+            )
+        }
+        let leader: String? = view?.leader?.fingerprint
+        let listed: [Status.Member] = members.filter { $0.fingerprint == leader }
+        let isLeaderAway: Bool = !listed.isEmpty && !listed.contains(where: \.isPresent)
+        return await Status.Room(
+            phase: phase,
+            name: room.name,
+            epoch: view?.epoch.description,
+            leader: .some(isLeaderAway ? nil : leader),
+            isPrimary: view?.isPrimary,
+            policy: room.policy.word,
+            suspended: quorum,
+            isUsable: view?.isUsable,
+            conflicts: room.conflicts.count,
+            viewSize: view?.members.count,
+            applied: status.applied?.description,
+            state: node.stateDigest.map { hexadecimal($0.bytes) },
+            members: members,
+            isUnused: rooms.isRoomUnused() ? true : nil,
+            id: node.publicRoomID()
+        )
+    }
+
+    func sessions() async -> [SessionInfo] {
+        guard let room = await node.room else { return [] }
+        let directory: MemberDirectory = await names.directory()
+        let present: [NodeID] = await room.members.filter(\.isPresent).map(\.node)
+        var list: [SessionInfo] = []
+        for session in await room.sessions {
+            var participants: [SessionInfo.Participant] = []
+            for who in await session.participants {
+                participants.append(
+                    SessionInfo.Participant(
+                        id: hexadecimal(who.participantID.bytes),
+                        name: directory.name(of: who.node),
+                        number: Int(who.number),
+                        isPresent: who.isPresent && present.contains(who.node),
+                        fingerprint: who.node.fingerprint,
+                        label: directory.label(of: who.node)
+                    )
+                )
+            }
+            let lead = await session.lead
+            let activity = await session.activity
+            let metadata = Activities.shown(activity)
+            list.append(
+                SessionInfo(
+                    id: hexadecimal(session.id.bytes),
+                    activity: activity?.identifier ?? "",
+                    title: metadata.title,
+                    fallbackURL: metadata.address,
+                    lead: lead.map { directory.name(of: $0.node) },
+                    participants: participants
+                )
+            )
+        }
+        return list
+    }
+
+    func peers() async throws -> PeerList {
+        _ = try await node.requireRoom()
+        let status = await node.status
+        let now = node.instant
+        let directory: MemberDirectory = await names.directory()
+        let others = await node.members.filter { !$0.isLocal }
+        let peers = others.map { member -> PeerInfo in
+            let link = status.links.first { $0.process.nodeID == member.node }
+            let own: PeerState = PeerState(link, now: now)
+            // The transport's relay comes first, and counts only while the connection works.
+            let isBrokenRelay: Bool = link != nil && link?.address == nil && own != .relayed
+            let via: String? =
+                isBrokenRelay
+                ? nil
+                : status.relays.first { $0.process.nodeID == member.node }
+                    .map { directory.name(of: $0.helper.nodeID) }
+            let state: PeerState = via == nil ? own : .relayed
+            let silence = link?.lastHeard.map { now - $0 }
+            let figures: TransportStatistics? = link?.transport
+            let current: TransportStatistics? = figures?.unanswered == nil ? figures : nil
+            return PeerInfo(
+                name: directory.name(of: member.node),
+                fingerprint: member.node.fingerprint,
+                isLeader: member.isLeader,
+                isPresent: member.isPresent,
+                state: state.rawValue,
+                via: via,
+                address: link?.address?.description,
+                isDiscovered: link?.isDiscovered,
+                silentMilliseconds: milliseconds(silence),
+                unansweredMilliseconds: milliseconds(figures?.unanswered),
+                rttMilliseconds: milliseconds(current?.recentRoundTrip),
+                rttMinimumMilliseconds: milliseconds(figures?.roundTripMinimum),
+                jitterMilliseconds: milliseconds(current?.recentJitter),
+                lossPercent: figures.map { ($0.loss * 10_000).rounded() / 100 },
+                datagramsSent: figures?.packetsSent,
+                datagramsReceived: figures?.packetsReceived,
+                bytesSent: figures?.bytesSent,
+                bytesReceived: figures?.bytesReceived,
+                datagramsLost: figures?.packetsLost,
+                retransmittedBytes: figures?.retransmittedBytes,
+                cipher: link?.cipher,
+                datagramBytes: figures?.datagramBytes
+            )
+        }
+        let offline: [MemberKey] = directory.entries.filter(\.isOffline).map {
+            directory.describe($0.key)
+        }
+        return PeerList(peers: peers, offline: offline.isEmpty ? nil : offline)
+    }
+
+    private func milliseconds(_ duration: Duration?) -> Double? {
+        duration.flatMap { JSON.milliseconds($0).double }
+    }
+}

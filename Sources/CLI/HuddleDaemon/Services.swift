@@ -1,0 +1,54 @@
+import Huddle
+import HuddleMeasurement
+
+/// The components of a daemon, which all clients share.
+struct Services: Sendable {
+    let node: Node
+    let tasks: BackgroundTasks
+    let events: EventBus
+    let names: NameService
+    let sessions: SessionService
+    let chat: ChatService
+    let files: FileService
+    let values: ValueService
+    let conflicts: ConflictService
+    let invites: InviteService
+    let notices: NoticeService
+    let rooms: RoomService
+    let faults: FaultService
+    let probes: ProbeService
+    let collectors: ChannelCollectors
+    let status: StatusService
+
+    init(node: Node, configuration: Daemon.Configuration) {
+        self.node = node
+        tasks = BackgroundTasks(on: node.loop)
+        events = EventBus(on: node.loop)
+        names = NameService(node: node, log: configuration.log)
+        sessions = SessionService(node: node)
+        chat = ChatService(node: node, names: names, events: events, tasks: tasks)
+        files = FileService(
+            node: node,
+            names: names,
+            policy: configuration.accept,
+            log: configuration.log
+        )
+        values = ValueService(node: node, sessions: sessions)
+        conflicts = ConflictService(node: node, names: names, sessions: sessions)
+        invites = InviteService(node: node, events: events, tasks: tasks)
+        notices = NoticeService(node: node, events: events, onNotice: configuration.onNotice)
+        rooms = RoomService(node: node, names: names, invites: invites, events: events)
+        faults = FaultService(node: node, names: names)
+        probes = ProbeService(node: node)
+        collectors = ChannelCollectors(node: node, sessions: sessions)
+        status = StatusService(
+            node: node,
+            version: configuration.version,
+            names: names,
+            chat: chat,
+            files: files,
+            rooms: rooms,
+            faults: faults
+        )
+    }
+}

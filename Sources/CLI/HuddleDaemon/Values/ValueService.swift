@@ -1,0 +1,145 @@
+import Huddle
+import MeshWire
+
+/// Reads and writes the values of sessions; a `session` of `nil` is the room's.
+struct ValueService: Sendable {
+    let node: Node
+    let sessions: SessionService
+
+    /// A session's values, brought up to date unless the read is local.
+    func read(_ name: String?, isLocal: Bool) async throws -> Values {
+        var session: Session = try await node.requireRoom().shared
+        if let name, name != "room" { session = try await sessions.find(name) }
+        if !isLocal { try await node.catchUp() }
+        return session.values
+    }
+
+    func get(_ key: String, in session: String?, isLocal: Bool) async throws -> ValueInfo {
+        guard let value = try await read(session, isLocal: isLocal)[key] else { throw missing(key) }
+        return ValueInfo(key, value)
+    }
+
+    func list(in session: String?, isLocal: Bool) async throws -> ValueList {
+        ValueList(
+            values: try await read(session, isLocal: isLocal).all.map {
+                ValueInfo($0.key, $0.value)
+            }
+        )
+    }
+
+    func set(
+        _ key: String,
+        to bytes: [UInt8],
+        in session: String?,
+        if expected: Values.Expectation,
+        _ client: Client
+    ) async throws -> WrittenValue {
+        let values: Values = try await join(session, client)
+        let revision: Revision = try await values.set(key, to: bytes, if: expected)
+        return WrittenValue(key: key, revision: revision.description)
+    }
+
+    func delete(
+        _ key: String,
+        in session: String?,
+        if expected: Values.Expectation,
+        _ client: Client
+    ) async throws -> WrittenValue {
+        let values: Values = try await join(session, client)
+        if expected == .anything {
+            guard try await values.deletePresent(key) else { throw missing(key) }
+        } else {
+            try await values.delete(key, if: expected)
+        }
+        return WrittenValue(key: key)
+    }
+
+    /// Writes all values of an import or none.
+    func apply(
+        _ batch: ImportBatch,
+        in session: String?,
+        replacing: Bool,
+        _ client: Client
+    ) async throws -> ImportedValues {
+        let values: Values = try await join(session, client)
+        var others: [String] = []
+        if replacing {
+            try await node.catchUp()
+            others = await values.all.map(\.key).filter { !batch.contains($0) }
+        }
+        let revision: Revision = try await values.apply(others.map { ($0, nil) } + batch.edits)
+        return ImportedValues(
+            imported: batch.edits.count,
+            deleted: others.count,
+            revision: revision.description
+        )
+    }
+
+    /// A session's values, after joining it as a writer must.
+    private func join(_ name: String?, _ client: Client) async throws -> Values {
+        try await client.holding(.room) {
+            if let name, name != "room" { return try await sessions.join(name).values }
+            await node.waitForSharedSession()
+            return try await node.requireRoom().standingSession("room").values
+        }
+    }
+
+    private func missing(_ key: String) -> ControlFailure {
+        ControlFailure(
+            "noValue",
+            "no value for key '\(key)'",
+            hint: "run 'huddle values list' to list the keys"
+        )
+    }
+}
+
+extension Values.Expectation {
+    /// Reads the conditions of a request, of which the first one counts.
+    init(_ ifAbsent: Bool?, _ value: String?, _ revision: String?) throws(ControlFailure) {
+        if ifAbsent == true {
+            self = .absent
+        } else if let value {
+            self = .value(Array(value.utf8))
+        } else if let revision {
+            guard let parsed = Revision(revision) else {
+                throw .request("'\(revision)' is not a valid revision")
+            }
+            self = .revision(parsed)
+        } else {
+            self = .anything
+        }
+    }
+}
+
+extension ValueInfo {
+    init(_ key: String, _ value: Value?) {
+        let hex: String? = value.flatMap { $0.text == nil ? hexadecimal($0.bytes) : nil }
+        self.init(
+            key: key,
+            value: hex ?? value?.text,
+            encoding: hex == nil ? nil : "hex",
+            revision: value?.revision.description
+        )
+    }
+
+    /// Encodes a value in hexadecimal, whatever it contains.
+    package init(key: String, bytes: [UInt8]) {
+        self.init(key: key, value: hexadecimal(bytes), encoding: "hex")
+    }
+
+    /// An entry of an import.
+    package init(importing key: String, value: String?, encoding: String?) {
+        self.init(key: key, value: value, encoding: encoding)
+    }
+
+    /// Decodes a value as `values.get` encodes it.
+    static func bytes(of value: String, encoding: String?) throws(ControlFailure) -> [UInt8] {
+        guard let encoding else { return Array(value.utf8) }
+        let digits: [Int] = value.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
+        guard encoding == "hex", digits.count == value.utf8.count, digits.count.isMultiple(of: 2)
+        else { throw .request("'encoding' must be hex, and 'value' two digits for each byte") }
+        return stride(from: 0, to: digits.count, by: 2).map {
+            UInt8(digits[$0] << 4 | digits[$0 + 1])
+        }
+    }
+}
