@@ -185,6 +185,13 @@ let package = Package(
             ]
         ),
         layer(
+            "Lab/DaemonSimulator",
+            [
+                "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
+                "MeshWire",
+            ]
+        ),
+        layer(
             "Lab/HuddleBench",
             [
                 "HuddleMeasurement",
@@ -208,7 +215,7 @@ let package = Package(
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
                 "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshContent", "CBuildInfo",
-                "HuddleMeasurement", "MeshScenarios",
+                "HuddleMeasurement", "MeshScenarios", "DaemonSimulator",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house

@@ -73,6 +73,10 @@ enum Layers {
             "MeshEngine", "MeshFaults",
             "MeshNet", "MeshStore", "MeshWire",
         ],
+        "DaemonSimulator": [
+            "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
+            "MeshWire",
+        ],
         "HuddleBench": [
             "HuddleMeasurement",
             "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
@@ -84,7 +88,7 @@ enum Layers {
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
             "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "CBuildInfo",
-            "HuddleMeasurement", "MeshScenarios",
+            "HuddleMeasurement", "MeshScenarios", "DaemonSimulator",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
@@ -119,6 +123,7 @@ enum Layers {
         "HuddleWeb": ["Foundation", "Glibc", "Synchronization"],
         "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
         "HuddleBench": ["Foundation", "Glibc", "Synchronization"],
+        "DaemonSimulator": ["Foundation", "Synchronization"],
         "BenchPeer": ["Foundation"],
         "Examples": ["Foundation"],
         "HuddleDaemon": ["Foundation", "FoundationEssentials"],

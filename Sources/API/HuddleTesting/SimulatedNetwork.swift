@@ -49,7 +49,19 @@ public struct SimulatedNetwork: Sendable {
     ///
     /// Participants that no group names are one more group together, so `partition([a])` cuts `a` off.
     public func partition(_ groups: [SimulatedParticipant]...) {
-        let groups = groups.map { $0.map(\.index) }
+        partition(groups: groups.map { $0.map(\.index) })
+    }
+
+    /// Sets the conditions in both directions between two hosts.
+    package func set(_ conditions: LinkConditions, between first: Int, and second: Int) {
+        core.faults {
+            $0.set(conditions, from: first, to: second)
+            $0.set(conditions, from: second, to: first)
+        }
+    }
+
+    /// Separates groups of hosts, given by their indices.
+    package func partition(groups: [[Int]]) {
         core.faults { $0.partition = Partition(groups: groups, cuts: $0.partition.cuts) }
     }
 

@@ -23,6 +23,8 @@ struct SimOptions: Sendable {
     let time: Duration?
     let policy: PartitionPolicy?
     let layer: SimulatedLayer
+    /// Whether whole daemons run, rather than one of the protocol's layers.
+    let runsDaemons: Bool
     let jobs: Int
     let isJSON: Bool
     let isLong: Bool
@@ -53,7 +55,12 @@ struct SimOptions: Sendable {
             "survivor": .majority(survivor: .seconds(5)),
         ]
         policy = try invocation.choice("--policy") { policies[$0] }
-        layer = try invocation.choice("--layer", SimulatedLayer.init) ?? Self.defaultLayer
+        runsDaemons = invocation.value("--layer")?.lowercased() == "daemon"
+        layer =
+            try invocation.choice("--layer") {
+                $0 == "daemon" ? .engine : SimulatedLayer(rawValue: $0)
+            }
+            ?? Self.defaultLayer
         jobs = try invocation.number("--jobs", in: 1...256) ?? Parallel.cores
         isJSON = invocation.wantsJSON
         isLong = invocation.has("--long")

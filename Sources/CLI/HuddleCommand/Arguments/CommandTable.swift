@@ -668,8 +668,8 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--layer",
                 "LAYER",
-                "engine, consensus or transport (default: engine)",
-                choices: ["engine", "consensus", "transport"]
+                "engine, consensus, transport or daemon (default: engine)",
+                choices: ["engine", "consensus", "transport", "daemon"]
             ),
             .value("--shrink", "TIME", "time limit for minimizing a failure (default: 60s)"),
             .flag("--long", "with --scenario: include a folder's long scenarios"),

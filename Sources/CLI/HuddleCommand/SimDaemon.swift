@@ -1,0 +1,75 @@
+import DaemonSimulator
+import Huddle
+import HuddleConsole
+import MeshFaults
+import MeshSimulator
+import MeshWire
+
+/// `huddle sim --layer daemon`; a process has one virtual clock, so its seeds run one after another.
+enum SimDaemon {
+    @MainActor
+    static func run(_ options: SimOptions) async throws(Failure) -> Int32 {
+        guard options.nodes.map(DaemonRun.nodeCounts.contains) != false, options.policy == nil,
+            options.scenarios.isEmpty, options.script == nil, !options.explores,
+            !options.showsFigures
+        else {
+            throw .usage(
+                "--layer daemon takes --seeds or --replay, with --time and 2 to 4 --nodes",
+                command: "sim"
+            )
+        }
+        var (count, failures): (Int, Int) = (0, 0)
+        for seed in options.replay.map({ $0...$0 }) ?? options.seeds {
+            let report: DaemonRun.Report
+            do {
+                report = try await DaemonRun(
+                    seed: seed,
+                    nodes: options.nodes,
+                    duration: options.time
+                )
+                .run(trace: options.replay == nil ? nil : { @Sendable in print($0) })
+            } catch {
+                throw Failure("system", "seed \(seed) cannot run: \(error)")
+            }
+            print(options.isJSON ? json(report).description : text(report, options))
+            (count, failures) = (count + 1, failures + (report.violation == nil ? 0 : 1))
+            if failures > 0, options.endsAtFailure { break }
+        }
+        if !options.isJSON, options.replay == nil {
+            print(
+                "\(count) seeds, \(failures == 0 ? "every invariant held" : "\(failures) failed")"
+            )
+        }
+        return failures == 0 ? ExitCode.success : 1
+    }
+
+    private static func text(_ report: DaemonRun.Report, _ options: SimOptions) -> String {
+        let line: String =
+            "seed \(report.seed)  \(report.violation == nil ? "ok" : "FAILED")  "
+            + "trace \(hexadecimal(report.trace))  n=\(report.nodes)  "
+            + "\(report.simulated.components.seconds) s  \(report.checks) checks"
+        guard let (rule, detail) = report.violation else { return line }
+        let nodes: String = options.nodes.map { " --nodes \($0)" } ?? ""
+        let time: String = options.time.map { " --time \(FaultUnits.text($0))" } ?? ""
+        return """
+            \(line)
+              seed \(report.seed) breaks the invariant: \(rule)
+              seen: \(detail)
+              commit: \(SourceCommit.name)
+              replay it: huddle sim --replay \(report.seed)\(nodes)\(time) --layer daemon
+            """
+    }
+
+    private static func json(_ report: DaemonRun.Report) -> JSON {
+        .record([
+            "seed": Int64(exactly: report.seed).map(JSON.integer) ?? .number(Double(report.seed)),
+            "ok": .bool(report.violation == nil),
+            "trace": .string(hexadecimal(report.trace)),
+            "nodes": .count(report.nodes),
+            "simulatedSeconds": .number(report.simulated.milliseconds / 1000),
+            "checks": .count(report.checks),
+            "invariant": report.violation.map { .string($0.rule) },
+            "seen": report.violation.map { .string($0.detail) },
+        ])
+    }
+}

@@ -1,0 +1,164 @@
+import Foundation
+import Huddle
+import HuddleControl
+import HuddleTesting
+import MeshCrypto
+import MeshStore
+import MeshWire
+
+/// The time that one process spends in the room; a kill, a stop or a `leave` ends it.
+final class Stay {
+    unowned let machine: Machine
+    let start: Duration
+    fileprivate(set) var end: Duration?
+
+    fileprivate init(on machine: Machine, at start: Duration) {
+        (self.machine, self.start) = (machine, start)
+    }
+
+    var isCurrent: Bool { end == nil }
+}
+
+/// A simulated computer whose daemon can be killed and started again, with real folders for its files.
+final class Machine {
+    let index: Int
+    let name: String
+    let folder: URL
+    private(set) var key: NodeID = .zero
+    /// `nil` while it is down, or outside the room.
+    private(set) var stay: Stay?
+    /// Whether it has left the room, and needs an invitation.
+    private(set) var isOutside: Bool = true
+    /// From when on no fault concerns it.
+    private(set) var calmFrom: Duration = .zero
+
+    private let simulation: Simulation
+    private let ledger: Ledger
+    private let disk: MemoryDisk = MemoryDisk(isDurable: true)
+    private var process: (host: SimulatedHost, daemon: Daemon)?
+    private var incarnation: Int = 0
+    private var programs: [Program] = []
+    private var programCount: Int = 0
+    private var pausedUntil: Duration = .zero
+    /// The list of transfers as a kill has left it.
+    private var transfersAtKill: Data??
+
+    init(index: Int, below root: URL, in simulation: Simulation, ledger: Ledger) {
+        (self.index, self.simulation, self.ledger) = (index, simulation, ledger)
+        name = ["ada", "bob", "cy", "dee"][index]
+        folder = root.appending(path: name)
+    }
+
+    var node: Node? { process?.host.node }
+    var downloads: URL { folder.appending(path: "downloads") }
+    /// Whether its programs can talk to a daemon now.
+    var isResponsive: Bool { process != nil && ledger.now > pausedUntil }
+
+    private var places: Places { Places(below: folder.path) }
+    private var transfers: URL { URL(filePath: places.state + "/transfers.json") }
+
+    /// Starts the daemon; unless the machine is outside the room, it resumes that.
+    func start() async throws {
+        for path in [places.state, places.data, downloads.path] {
+            try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        }
+        // The tasks of a simulated process run to their ends, and may have written after the kill.
+        if let data = transfersAtKill.take() {
+            try? FileManager.default.removeItem(at: transfers)
+            try data?.write(to: transfers)
+        }
+        var configuration: NodeConfiguration = NodeConfiguration(name: name, places: places)
+        (configuration.releasesUnreadChannels, configuration.remembersOffers) = (true, true)
+        let host: SimulatedHost = try await SimulatedHost(
+            configuration,
+            index: index,
+            incarnation: incarnation,
+            disk: disk,
+            in: simulation
+        )
+        let policy: AcceptPolicy = AcceptPolicy(mode: .all, folder: FilePath(downloads.path))
+        let daemon: Daemon = Daemon(
+            node: host.node,
+            configuration: .init(version: "", accept: policy)
+        )
+        await daemon.start()
+        (process, key, incarnation) = ((host, daemon), host.node.id, incarnation + 1)
+        ledger.note("\(name) starts as \(key.shortFingerprint)")
+        if !isOutside { Task { _ = try? await host.node.resumeRoom() } }
+    }
+
+    /// Ends the process, with a farewell to the room or without.
+    func stop(isKilled: Bool) async {
+        guard let (host, daemon) = process.take() else { return }
+        ledger.note("\(name) \(isKilled ? "is killed" : "stops")")
+        endStay()
+        if isKilled {
+            transfersAtKill = .some(try? Data(contentsOf: transfers))
+            host.unplug()
+            await host.node.crash()
+        }
+        for program in exchange(&programs, with: []) { await program.disconnect() }
+        await daemon.stop()
+        if !isKilled { Task { await host.node.stop() } }
+    }
+
+    /// Freezes the process, as a suspended laptop is.
+    func pause(for duration: Duration) {
+        ledger.note("\(name) is paused for \(duration)")
+        process?.host.pause(for: duration)
+        pausedUntil = ledger.now + duration
+        disturb(for: duration)
+    }
+
+    /// Records that a fault concerns it for some time, and that it needs a while to recover.
+    func disturb(for duration: Duration) {
+        calmFrom = max(calmFrom, ledger.now + duration + .seconds(15))
+    }
+
+    func leaveRoom() {
+        connect("leave")?.ask("room.leave")
+        endStay()
+        isOutside = true
+    }
+
+    func didEnterRoom() { isOutside = false }
+
+    /// Starts a program, if there is a daemon for it.
+    func connect(_ role: String) -> Program? {
+        guard isResponsive, let daemon = process?.daemon else { return nil }
+        programCount += 1
+        let outside: Stay = Stay(on: self, at: ledger.now)
+        outside.end = ledger.now
+        let name: String = "\(name)/\(role)\(programCount)"
+        programs.append(Program(name, in: stay ?? outside, of: daemon, ledger: ledger))
+        return programs.last
+    }
+
+    func readOutput() async {
+        guard isResponsive else { return }
+        if stay == nil, !isOutside, await node?.room != nil {
+            stay = Stay(on: self, at: ledger.now)
+            disturb(for: .zero)
+        }
+        for program in programs { await program.read() }
+    }
+
+    func writeRequests() async {
+        guard isResponsive else { return }
+        for program in programs { await program.write() }
+        programs.removeAll(where: \.isClosed)
+    }
+
+    func finish() { for program in programs { program.finish() } }
+
+    /// The other members that its node lists, and whether each is present.
+    func members() async -> [NodeID: Bool] {
+        let others: [Member] = await node?.members.filter { $0.node != key } ?? []
+        return Dictionary(others.map { ($0.node, $0.isPresent) }) { $0 || $1 }
+    }
+
+    private func endStay() {
+        stay.take()?.end = ledger.now
+        disturb(for: .zero)
+    }
+}

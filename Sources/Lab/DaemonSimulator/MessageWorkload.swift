@@ -1,0 +1,312 @@
+import Huddle
+import MeshCrypto
+import MeshWire
+
+/// Programs that publish and subscribe, hang, disconnect and get replaced.
+final class MessageWorkload: Workload {
+    /// One request, whose messages are the numbers in `range`.
+    private final class Batch {
+        let (program, topic): (Program, Topic)
+        let range: Range<Int>
+        let time: Duration
+        let level: String
+        /// The members that its node knew, or the one that it is addressed to.
+        let audience: [NodeID]
+        let isAddressed: Bool
+        var (isAnswered, isRefused): (Bool, Bool) = (false, false)
+        /// The last word on each recipient, by fingerprint.
+        var outcomes: [String: String] = [:]
+
+        init(
+            of program: Program,
+            on topic: Topic,
+            _ range: Range<Int>,
+            at time: Duration,
+            level: String,
+            audience: [NodeID],
+            isAddressed: Bool
+        ) {
+            (self.program, self.topic, self.range, self.time) = (program, topic, range, time)
+            (self.level, self.audience, self.isAddressed) = (level, audience, isAddressed)
+        }
+    }
+
+    private final class Subscriber {
+        let (program, topic): (Program, Topic)
+        var openedAt: Duration?
+        var (closedAt, hungUntil): (Duration?, Duration?)
+        var received: Set<Int> = []
+        /// The last message from each publishing program.
+        var latest: [String: Int] = [:]
+        var senders: [Stay] = []
+        /// Until when its last gap event holds; that is until the next message.
+        var gapUntil: Duration?
+        var isInGap: Bool = false
+
+        init(_ program: Program, _ topic: Topic) {
+            (self.program, self.topic) = (program, topic)
+        }
+
+        var isOpen: Bool { closedAt == nil && program.isActive }
+    }
+
+    private struct Topic: Equatable { let (session, channel): (String, String) }
+
+    /// How long a silent member may delay the response to the others.
+    private static let haltLimit: Duration = .seconds(10)
+
+    private let ledger: Ledger
+    private let machines: [Machine]
+    private let topics: [Topic]
+    private var publishers: [(program: Program, topic: Topic)] = []
+    private var subscribers: [Subscriber] = []
+    private var batches: [Batch] = []
+    /// The index of each message's batch.
+    private var batchIndices: [Int] = []
+    private var unanswered: [Batch] = []
+    /// By the name of the program and the `id` of the request.
+    private var requests: [String: Batch] = [:]
+    /// The subscribers that are to be replaced, and when.
+    private var successors: [(subscriber: Subscriber, due: Duration)] = []
+    private var lastHang: Duration = .seconds(-60)
+    private var oneShotsLeft: Int
+    private var oneShot: Program?
+
+    init(_ machines: [Machine], ledger: Ledger) {
+        (self.machines, self.ledger) = (machines, ledger)
+        topics = [
+            Topic(session: "room", channel: "log"), Topic(session: "room", channel: "jobs"),
+            Topic(session: "game", channel: "log"),
+        ]
+        oneShotsLeft = ledger.happens(0.15) ? 18 : 0
+    }
+
+    func act(on machine: Machine) async {
+        let own: [Subscriber] = subscribers.filter {
+            $0.isOpen && $0.program.stay.machine === machine
+        }
+        if ledger.happens(own.isEmpty ? 0.05 : 0.004), let topic = ledger.pick(topics) {
+            subscribe(to: topic, on: machine)
+        }
+        if ledger.happens(0.006), let subscriber = ledger.pick(own) { disturb(subscriber) }
+        publishers.removeAll { !$0.program.isActive }
+        let running = publishers.filter { $0.program.stay.machine === machine }
+        if ledger.happens(running.isEmpty ? 0.05 : 0.004), let topic = ledger.pick(topics),
+            let program = machine.connect("publisher")
+        {
+            publishers.append((program, topic))
+        }
+        for (program, topic) in running where ledger.happens(0.25) && program.unansweredCount < 32 {
+            await publish(with: program, on: topic)
+            if ledger.happens(0.005) { program.close() }
+        }
+        publishOnce(on: machine)
+    }
+
+    func step() {
+        for subscriber in subscribers where subscriber.hungUntil != nil {
+            lastHang = ledger.now
+            guard subscriber.hungUntil ?? .zero <= ledger.now else { continue }
+            subscriber.hungUntil = nil
+            if ledger.happens(0.4) { subscriber.program.isHung = false } else { close(subscriber) }
+        }
+        for (old, due) in successors where due <= ledger.now && old.isOpen {
+            subscribe(to: old.topic, on: old.program.stay.machine)
+        }
+        successors.removeAll { $0.due <= ledger.now }
+        unanswered.removeAll { $0.isAnswered || !$0.program.isActive }
+        for batch in unanswered where ledger.now - batch.time > Self.haltLimit {
+            let publisher: Machine = batch.program.stay.machine
+            // A slow subscriber may halt a stream, and so may a distant one.
+            let hasListener: Bool = machines.contains {
+                $0 !== publisher && $0.stay != nil && $0.calmFrom <= batch.time
+            }
+            ledger.require(
+                batch.isAddressed || batch.topic.session != "room" || !hasListener
+                    || publisher.calmFrom > batch.time || lastHang >= batch.time,
+                .noSharedFate,
+                "\(describe(batch)) has waited for \(Self.haltLimit)"
+            )
+        }
+    }
+
+    func finish() {
+        for batch in batches where !batch.isRefused {
+            let origin: Stay = batch.program.stay
+            ledger.require(
+                !batch.program.isActive || !batch.outcomes.values.contains("pending"),
+                .outcomes,
+                "\(describe(batch)) is pending for ever"
+            )
+            for subscriber in subscribers where subscriber.isOpen && subscriber.topic == batch.topic
+            {
+                let machine: Machine = subscriber.program.stay.machine
+                guard let openedAt = subscriber.openedAt, openedAt < batch.time,
+                    batch.audience.contains(machine.key),
+                    !batch.range.allSatisfy(subscriber.received.contains)
+                else { continue }
+                let miss: String = "\(subscriber.program.name) has missed \(describe(batch))"
+                // Nobody can tell of a node that died before any of its messages had arrived.
+                let isKnown: Bool =
+                    origin.isCurrent || subscriber.senders.contains { $0 === origin }
+                ledger.require(
+                    !batch.isAnswered || !isKnown || subscriber.isInGap
+                        || subscriber.gapUntil ?? .zero >= batch.time,
+                    .gaps,
+                    miss
+                )
+                let outcome: String? = batch.outcomes[machine.key.fingerprint]
+                ledger.require(
+                    !batch.program.isActive || outcome ?? "received" != "received",
+                    .outcomes,
+                    "\(miss), and its publisher was told \(outcome ?? "nothing")"
+                )
+            }
+        }
+    }
+
+    // MARK: Subscribers
+
+    private func subscribe(to topic: Topic, on machine: Machine) {
+        guard let program = machine.connect("subscriber") else { return }
+        let subscriber: Subscriber = Subscriber(program, topic)
+        subscribers.append(subscriber)
+        let fields: KeyValuePairs<String, JSON?> = [
+            "session": .string(topic.session), "channel": .string(topic.channel),
+            "acknowledge": true,
+        ]
+        program.ask("messages.subscribe", fields) { [self] answer in
+            if case .success = answer {
+                subscriber.openedAt = ledger.now
+            } else {
+                close(subscriber)
+            }
+        }
+        program.onEvent = { [self] kind, _ in
+            if kind == "gap" { subscriber.isInGap = true } else { close(subscriber) }
+        }
+        program.onMessage = { [self] in receive($0, at: subscriber) }
+    }
+
+    private func receive(_ message: Message, at subscriber: Subscriber) {
+        let number: Int = Int(String(decoding: message.payload, as: UTF8.self)) ?? 0
+        let (source, reader): (Program, Program) = (
+            batches[batchIndices[number]].program, subscriber.program
+        )
+        ledger.note("\(reader.name) ← message \(number)")
+        let last: Int = subscriber.latest.updateValue(number, forKey: source.name) ?? -1
+        ledger.require(
+            last < number,
+            .order,
+            "\(reader.name) has read message \(number) after \(last)"
+        )
+        if exchange(&subscriber.isInGap, with: false) { subscriber.gapUntil = ledger.now }
+        if last < 0 { subscriber.senders.append(source.stay) }
+        subscriber.received.insert(number)
+        reader.ask("messages.ack", ["subscription": 1, "count": 1])
+    }
+
+    /// Closes a subscriber or makes it hang; a successor may start while it does.
+    private func disturb(_ subscriber: Subscriber) {
+        guard subscriber.hungUntil == nil, ledger.happens(0.7) else { return close(subscriber) }
+        ledger.note("\(subscriber.program.name) hangs")
+        (subscriber.program.isHung, subscriber.hungUntil) = (
+            true, ledger.now + ledger.seconds(1...6)
+        )
+        successors.append((subscriber, ledger.now + ledger.seconds(0.5...4)))
+    }
+
+    private func close(_ subscriber: Subscriber) {
+        (subscriber.closedAt, subscriber.hungUntil) = (subscriber.closedAt ?? ledger.now, nil)
+        subscriber.program.close()
+    }
+
+    // MARK: Publishers
+
+    private func publish(with program: Program, on topic: Topic) async {
+        let machine: Machine = program.stay.machine
+        let target: NodeID? =
+            ledger.happens(0.2) ? ledger.pick(machines.filter { $0 !== machine })?.key : nil
+        let known: [NodeID] = await machine.members().keys.sorted()
+        let batch: Batch = Batch(
+            of: program,
+            on: topic,
+            batchIndices.count..<batchIndices.count + ledger.number(in: 1...3),
+            at: ledger.now,
+            level: ledger.pick(["accepted", "delivered", "processed", "processed"]) ?? "",
+            audience: target.map { [$0] } ?? known,
+            isAddressed: target != nil
+        )
+        batchIndices += batch.range.map { _ in batches.count }
+        batches.append(batch)
+        unanswered.append(batch)
+        let fields: KeyValuePairs<String, JSON?> = [
+            "session": .string(topic.session), "channel": .string(topic.channel),
+            "confirm": .string(batch.level), "to": target.map { [.string($0.fingerprint)] },
+            "receipts": batch.level == "accepted" ? .none : .some(true),
+        ]
+        let payloads: [[UInt8]] = batch.range.map { Array("\($0)".utf8) }
+        let id: Int64 = program.ask("messages.publish", fields, payloads: payloads) { [self] in
+            batch.isAnswered = true
+            if case .success(let body) = $0 {
+                record(body, of: batch)
+            } else {
+                batch.isRefused = true
+            }
+        }
+        requests["\(program.name) \(id)"] = batch
+        program.onEvent = { [self, name = program.name] _, event in
+            guard let batch = requests["\(name) \(event["request"] ?? .null)"] else { return }
+            batch.isRefused = batch.isRefused || event["error"] != .none
+            record(event, of: batch)
+        }
+    }
+
+    /// Takes the outcomes in a response or an event, and checks those that claim success.
+    private func record(_ body: JSON, of batch: Batch) {
+        for entry in body["recipients"]?.elements ?? [] {
+            let (key, outcome): (String, String) = (
+                entry["fingerprint"]?.text ?? "", entry["outcome"]?.text ?? ""
+            )
+            let former: String? = batch.outcomes.updateValue(outcome, forKey: key)
+            ledger.require(
+                former ?? "pending" == "pending",
+                .outcomes,
+                "\(describe(batch)) is \(former ?? "") and then \(outcome) for \(key.prefix(8))"
+            )
+            let readers: [Subscriber] = subscribers.filter {
+                $0.topic == batch.topic && $0.program.stay.machine.key.fingerprint == key
+            }
+            let count: Int = Int(entry["count"]?.whole ?? 0)
+            let isTrue: Bool =
+                batch.level == "processed"
+                ? batch.range.prefix(count).allSatisfy { number in
+                    readers.contains { $0.received.contains(number) }
+                }
+                : count == 0
+                    || readers.contains { $0.closedAt ?? ledger.now >= batch.time - .seconds(45) }
+            ledger.require(
+                isTrue && (outcome != "received" || count == batch.range.count),
+                .outcomes,
+                "\(describe(batch)) counts as \(outcome), \(count), on \(key.prefix(8)), where nobody has it"
+            )
+        }
+    }
+
+    /// Publishes in a new session each time, as a script with one-shot commands does.
+    private func publishOnce(on machine: Machine) {
+        guard oneShotsLeft > 0, oneShot?.isActive != true, let program = machine.connect("script")
+        else { return }
+        (oneShotsLeft, oneShot) = (oneShotsLeft - 1, program)
+        program.ask(
+            "messages.publish",
+            ["session": "s\(oneShotsLeft)", "channel": "c", "text": ""]
+        ) {
+            [unowned program] _ in program.close()
+        }
+    }
+
+    private func describe(_ batch: Batch) -> String {
+        "message \(batch.range.lowerBound) of \(batch.program.name)"
+    }
+}
