@@ -8,18 +8,28 @@ struct LineEncoder {
     private var senders: [ParticipantID: (name: String, bytes: [UInt8])] = [:]
 
     static func response(_ body: ClientOutput.Body?, to tag: RequestTag) -> String {
-        let text: String = line(JSON.Member("ok", true), body, id: tag.id)
+        var members: [JSON.Member] = body.flatMap { JSON(encoding: $0).members } ?? []
+        if !tag.warnings.isEmpty {
+            let own: [JSON] = JSON.object(members)["warnings"]?.elements ?? []
+            members.removeAll { $0.key == "warnings" }
+            members.append(JSON.Member("warnings", .array(own + tag.warnings.map(JSON.string))))
+        }
+        let text: String = line(JSON.Member("ok", true), members, id: tag.id)
         guard body is PeerList else { return text }
         // A whole number has lost its fraction, and clients in some languages would read an integer.
         return text.replacing(/(?:Milliseconds|Percent)":\d+(?=[,}])/) { "\($0.output).0" }
     }
 
     static func failure(_ failure: ControlFailure, id: JSON? = .none) -> String {
-        line(JSON.Member("error", JSON(encoding: failure)), nil, id: id)
+        line(JSON.Member("error", JSON(encoding: failure)), [], id: id)
     }
 
     static func event(_ kind: EventKind, _ body: ClientOutput.Body) -> String {
-        line(JSON.Member("event", .string(kind.rawValue)), body, id: .none)
+        line(
+            JSON.Member("event", .string(kind.rawValue)),
+            JSON(encoding: body).members ?? [],
+            id: .none
+        )
     }
 
     /// Returns `message` events, each followed by its payload and a newline.
@@ -54,10 +64,7 @@ struct LineEncoder {
         return bytes
     }
 
-    private static func line(_ tag: JSON.Member, _ body: ClientOutput.Body?, id: JSON?) -> String {
-        var members: [JSON.Member] = [tag]
-        if let body { members += JSON(encoding: body).members ?? [] }
-        if let id { members.append(JSON.Member("id", id)) }
-        return JSON.object(members).description
+    private static func line(_ tag: JSON.Member, _ body: [JSON.Member], id: JSON?) -> String {
+        JSON.object([tag] + body + (id.map { [JSON.Member("id", $0)] } ?? [])).description
     }
 }

@@ -13,7 +13,19 @@ struct RequestFields {
 
     init(_ json: JSON) { (self.json, operation) = (json, json["op"]?.text ?? "") }
 
-    func finish() throws(ControlFailure) { if let failure { throw failure } }
+    /// Throws the first fault, and returns warnings about the members that nobody has asked for.
+    func finish() throws(ControlFailure) -> [String] {
+        var warnings: [String] = []
+        for member in json.members ?? []
+        where !known.contains(member.key) && member.key != "op" && member.key != "id"
+            && member.value != .null
+        {
+            let field: UnknownField = UnknownField(name: member.key, operation: operation)
+            warnings.append(try field.warning(unused: known.filter { json[$0] ?? .null == .null }))
+        }
+        if let failure { throw failure }
+        return Array(warnings.prefix(8))
+    }
 
     mutating func fail(_ failure: ControlFailure) { self.failure = self.failure ?? failure }
 

@@ -17,7 +17,7 @@ package enum RequestTable {
             let name: String = fields.operation
             throw .request(name.isEmpty ? "the request has no 'op'" : "unknown op '\(name)'")
         }
-        try fields.finish()
+        let warnings: [String] = try fields.finish()
         if case .other(.startActivity(let activity, let title, _)) = body {
             // An activity must not repeat a key, and its payload may be `null`.
             guard let strict = try? JSON(parsing: line, uniqueKeys: true) else {
@@ -29,7 +29,7 @@ package enum RequestTable {
         }
         return ClientRequest(
             body,
-            tag: RequestTag(id: json["id"]),
+            tag: RequestTag(id: json["id"], warnings: warnings),
             byteCount: payloads.reduce(line.count) { $0 + $1.count + 64 }
         )
     }
@@ -242,7 +242,7 @@ package enum RequestTable {
             value: fields.text("value"),
             encoding: fields.text("encoding")
         )
-        return (try? fields.finish()).map { entry }
+        return (try? fields.finish()).map { _ in entry }
     }
 
     private static func plan(_ json: JSON) -> ProbePlan? {
@@ -259,7 +259,7 @@ package enum RequestTable {
             or: .fast
         )
         plan.load = fields.value("load", "") { $0.text.flatMap(ProbePlan.Load.init) }
-        return (try? fields.finish()).map { plan }
+        return (try? fields.finish()).map { _ in plan }
     }
 }
 

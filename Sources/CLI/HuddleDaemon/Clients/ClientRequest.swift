@@ -3,8 +3,10 @@ package import Huddle
 /// What a response repeats of its request.
 package struct RequestTag: Sendable {
     package let id: JSON?
+    /// What was odd about it, such as a field that was ignored.
+    package let warnings: [String]
 
-    package init(id: JSON?) { self.id = id }
+    package init(id: JSON?, warnings: [String]) { (self.id, self.warnings) = (id, warnings) }
 }
 
 /// A decoded request of a client.

@@ -1,0 +1,55 @@
+import Huddle
+
+/// A member of a request that its operation does not have.
+///
+/// Ignoring a misspelt field, or a condition, would do something else than the client has asked for.
+struct UnknownField {
+    private static let conditions: [String] = ["ifAbsent", "ifRevision", "expect"]
+
+    let name: String
+    let operation: String
+
+    /// Returns a warning if the field may be ignored; `unused` are the known fields that the request lacks.
+    func warning(unused: [String]) throws(ControlFailure) -> String {
+        let problem: String = "'\(operation)' has no field '\(name.prefix(64))'"
+        if let meant = unused.first(where: resembles) {
+            throw ControlFailure("request", problem, hint: "did you mean '\(meant)'?", exit: 2)
+        }
+        guard isCondition else { return problem + ", so it was ignored" }
+        throw ControlFailure(
+            "request",
+            problem + ", and would take effect without that condition",
+            hint: "only 'values.set' and 'values.delete' have conditions: "
+                + Self.conditions.joined(separator: ", "),
+            exit: 2
+        )
+    }
+
+    private var isCondition: Bool {
+        let third: Character? = name.lowercased().hasPrefix("if") ? name.dropFirst(2).first : "a"
+        return third.map { $0.isUppercase || $0 == "_" || $0 == "-" } ?? true
+            || Self.conditions.contains(where: resembles)
+    }
+
+    /// Apart from case and separators, a name may have one slip from four letters on, and two from eight.
+    private func resembles(_ known: String) -> Bool {
+        let given: [UInt8] = name.lowercased().utf8.filter { $0 != 0x5f && $0 != 0x2d }
+        let wanted: [UInt8] = Array(known.lowercased().utf8)
+        return Self.isWithin(min(wanted.count / 4, 2), given[...], wanted[...])
+    }
+
+    /// Whether so many insertions, deletions, substitutions or transpositions turn one word into the other.
+    private static func isWithin(
+        _ edits: Int,
+        _ a: ArraySlice<UInt8>,
+        _ b: ArraySlice<UInt8>
+    ) -> Bool {
+        let common: Int = zip(a, b).prefix { $0 == $1 }.count { _ in true }
+        let (a, b) = (a.dropFirst(common), b.dropFirst(common))
+        guard edits > 0, !a.isEmpty, !b.isEmpty else { return max(a.count, b.count) <= edits }
+        let isSwapped: Bool = a.prefix(2).elementsEqual(b.prefix(2).reversed())
+        return ([(1, 0), (0, 1), (1, 1)] + (isSwapped ? [(2, 2)] : [])).contains {
+            isWithin(edits - 1, a.dropFirst($0), b.dropFirst($1))
+        }
+    }
+}
