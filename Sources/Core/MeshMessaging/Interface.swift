@@ -33,7 +33,7 @@ package enum MessagingEvent: Sendable {
     case accepted(RequestID)
     /// The send failed for one recipient.
     indirect case failed(RequestID, SendReport.Failure)
-    /// Some recipients have the message, and only unresponsive ones remain.
+    /// Some recipients have the message or lack the reader that it needs, and only unresponsive ones remain.
     case continued(RequestID)
     indirect case finished(RequestID, SendReport)
     /// A posted send was refused, or this many of its messages failed for one recipient.

@@ -62,6 +62,12 @@ package final class Messaging {
         outbox.deliveries(of: request).first?.send.report
     }
 
+    /// The channels of the application on which a slow reader keeps this node waiting.
+    package var slowReaders: [(node: NodeID, channel: String)] {
+        outbox.streams.filter { $0.header.flow.channel.isForApplication && $0.isHeldByReader }
+            .map { ($0.process.nodeID, $0.header.flow.channel.name) }
+    }
+
     /// Returns the next move to decide; `preferringLocal` puts the local participant's first.
     package func pendingMove(in session: SessionID, preferringLocal: Bool = false) -> Proposal? {
         let arbitration: Arbitration? = participation(session)?.arbitration

@@ -9,6 +9,8 @@ package final class ReadQueue {
     /// A subscription to one topic; it retains messages until it is unsubscribed.
     package final class Reader {
         let topic: Topic
+        /// The first message that is for this reader.
+        let start: Int
         /// The next message to take.
         var position: Int
         /// The position before which the application has finished.
@@ -19,7 +21,7 @@ package final class ReadQueue {
         init(topic: Topic, position: Int) {
             self.topic = topic
             self.position = position
-            consumed = position
+            (start, consumed) = (position, position)
         }
 
         package var hasMessages: Bool { topic.hasMessages(for: self) }
@@ -163,7 +165,7 @@ package final class ReadQueue {
         needsTimer = true
     }
 
-    /// Removes a reader that no other replaces; the last one takes the batches that need a reader along.
+    /// Removes a reader that gives up what it has not finished; the last one takes the batches that need a reader along.
     package func withdraw(_ reader: Reader) {
         reader.topic.withdraw(reader, into: &report)
         needsTimer = true

@@ -25,6 +25,8 @@ final class Topic {
     /// The first message that no reader has taken, where the next new reader starts.
     private var untaken: Int = 0
     private var lastProgress: Int = 0
+    /// The messages that a withdrawn reader took and did not finish, and that no other reader gets.
+    private var skipped: [Range<Int>] = []
 
     init(_ id: UInt64) { self.id = id }
 
@@ -54,10 +56,16 @@ final class Topic {
 
     func remove(_ reader: ReadQueue.Reader) { readers.removeAll { $0 === reader } }
 
-    /// Removes a reader; if it is the last, what it took but did not finish counts as unread.
+    /// Removes a reader; what it took but did not finish counts as unread, unless another reader gets it.
     func withdraw(_ reader: ReadQueue.Reader, into report: inout ReadReport) {
-        if readers.count == 1 { untaken = reader.consumed }
         remove(reader)
+        if readers.isEmpty { untaken = reader.consumed }
+        let successor: Int = readers.elements.map(\.start).min() ?? 0
+        if reader.consumed < successor {
+            skipped.append(reader.consumed..<successor)
+            report.drops.unclaimed += UInt64(successor - reader.consumed)
+        }
+        forgetSkipped()
         trim(into: &report)
         guard readers.isEmpty else { return }
         remove(isRead: false, into: &report) { $0.envelope.flags.contains(.needsReader) }
@@ -107,10 +115,13 @@ final class Topic {
     /// Removes the batches that all readers have finished.
     func trim(into report: inout ReadReport) {
         while !entries.isEmpty, entries[0].end <= consumed {
-            let release: Release = Release(entries[0].batch, isRead: true)
+            let release: Release =
+                skipped.isEmpty
+                ? Release(entries[0].batch, isRead: true) : release(entries[0], isRead: true)
             cost -= release.cost
             if entries[0].holdsCredit { report.append(release) }
             entries.dropFirst()
+            if !skipped.isEmpty { forgetSkipped() }
         }
     }
 
@@ -154,14 +165,30 @@ final class Topic {
         for entry in entries.removeAll(where: { predicate($0.batch) }) {
             cost -= entry.batch.cost
             if entry.holdsCredit {
-                let isCounted: Bool = entry.batch.envelope.flags.contains(.needsReader)
-                let count: Int = isCounted ? max(min(consumed, entry.end) - entry.start, 0) : 0
-                report.append(Release(entry.batch, isRead: isRead, readCount: count))
+                report.append(release(entry, isRead: isRead))
             }
             if !isRead {
                 report.drops.unclaimed += UInt64(max(0, entry.end - max(entry.start, untaken)))
             }
         }
+    }
+
+    /// Returns a batch's release, which counts its messages only up to the first one that nobody has read.
+    private func release(_ entry: Entry, isRead: Bool) -> Release {
+        let range: Range<Int> = entry.start..<entry.end
+        let holes: [Range<Int>] = skipped.map { $0.clamped(to: range) }.filter { !$0.isEmpty }
+        let read: Int = min(consumed, holes.map(\.lowerBound).min() ?? entry.end) - entry.start
+        let isCounted: Bool = entry.batch.envelope.flags.contains(.needsReader)
+        return Release(
+            entry.batch,
+            isRead: isRead && holes.isEmpty,
+            readCount: isCounted ? max(read, 0) : 0
+        )
+    }
+
+    private func forgetSkipped() {
+        let first: Int = entries.isEmpty ? end : entries[0].start
+        skipped.removeAll { $0.upperBound <= first }
     }
 
     /// Returns whether the slowest reader has advanced since the previous call.

@@ -67,6 +67,14 @@ final class OutgoingStream {
             || credit == 0 && context.now - lastProgress >= Self.progressTimeout + context.roundTrip
     }
 
+    /// Whether the recipient's node responds, but its reader has kept the sender waiting.
+    var isHeldByReader: Bool {
+        let awaitsReceipts: Bool =
+            !receipts.isEmpty && inFlight.isEmpty
+            && context.now - lastProgress >= Self.progressTimeout
+        return !isSilent && (hasReportedBlock || awaitsReceipts)
+    }
+
     /// Whether all batches up to `serial` were admitted or have failed.
     func isFlushed(through serial: UInt64) -> Bool {
         guard inFlight.isEmpty else { return inFlight[0].serial > serial }
@@ -85,7 +93,11 @@ final class OutgoingStream {
 
     func enqueue(_ delivery: consuming Delivery, isAway: Bool) {
         if isIdle { lastProgress = context.now }
-        isUnresponsive = isSilent && (isUnresponsive || isAway)
+        if !isSilent {
+            isUnresponsive = false
+        } else if isAway, !isUnresponsive {
+            markUnresponsive()
+        }
         if delivery.send.options.lane == .fast {
             guard peer != nil else { return delivery.finish(.peerLost) }
         } else if isUnresponsive || isStalled {
@@ -164,10 +176,7 @@ final class OutgoingStream {
     /// Applies the timeouts to a stream that has unfinished deliveries.
     func checkProgress(endpoint: inout Endpoint) {
         let waited: Duration = context.now - lastProgress
-        if isSilent, waited >= Self.progressTimeout, !isUnresponsive {
-            isUnresponsive = true
-            for delivery in deliveries { delivery.skip() }
-        }
+        if isSilent, waited >= Self.progressTimeout, !isUnresponsive { markUnresponsive() }
         if let blockedSince, context.now - blockedSince >= Self.progressTimeout, !hasReportedBlock {
             hasReportedBlock = true
             context.events.append(.blocked(header))
@@ -230,6 +239,12 @@ final class OutgoingStream {
     var deliveries: [Delivery] {
         receipts.sorted { $0.key < $1.key }.map(\.value)
             + inFlight.elements.map(\.delivery) + waiting.elements
+    }
+
+    /// Stops waiting for the recipient, with the sends that are under way as well as with later ones.
+    private func markUnresponsive() {
+        isUnresponsive = true
+        for delivery in deliveries { delivery.skip() }
     }
 
     /// Whether a delivery may wait while idle channels are closed; it gives up if none comes free.

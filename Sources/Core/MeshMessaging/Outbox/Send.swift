@@ -69,6 +69,8 @@ final class Send {
     /// The numbers of deliveries that are not accepted, not finished, and neither finished nor skipped.
     private var (unaccepted, unfinished, awaited): (Int, Int, Int) = (0, 0, 0)
     private var skippedFailures: Int = 0
+    /// Whether having no reader is an answer like any other.
+    private var needsReader: Bool = false
 
     init(_ context: Context) { self.context = context }
 
@@ -94,7 +96,8 @@ final class Send {
         statePosition =
             message.channel.lane == .reliable && message.channel.isForApplication
             ? context.lastChange : .zero
-        wantsReceipt = message.flags.contains(.receipt) || message.flags.contains(.needsReader)
+        needsReader = message.flags.contains(.needsReader)
+        wantsReceipt = needsReader || message.flags.contains(.receipt)
         messageCount = message.payloads.count
         (options.lane, options.key, options.reportsOutcome) = (
             message.channel.lane, message.key, false
@@ -133,9 +136,10 @@ final class Send {
         awaited -= 1
         let onlySkippedFailed: Bool =
             skippedFailures > 0 && skippedFailures == report.failures.count
-        guard awaited == 0, !report.delivered.isEmpty, unfinished > 0 || onlySkippedFailed else {
-            return
-        }
+        guard awaited == 0, unfinished > 0 || onlySkippedFailed,
+            !report.delivered.isEmpty
+                || needsReader && report.failures.contains(where: { $0.reason == .unread })
+        else { return }
         emit { .continued($0) }
     }
 
@@ -150,7 +154,9 @@ final class Send {
         }
         if !progress[index].isSkipped {
             stopWaiting()
-        } else if reason == nil, awaited == 0, unfinished > 0, report.delivered.count == 1 {
+        } else if awaited == 0, unfinished > 0,
+            reason == nil ? report.delivered.count == 1 : needsReader && reason == .unread
+        {
             emit { .continued($0) }
         }
         if isFinished { end() }
