@@ -3,7 +3,7 @@ import Glibc
 import Huddle
 import Testing
 
-@testable import HuddleControl
+@testable import HuddleDaemon
 
 @Suite("Control socket", .sideBySide, .serialized)
 struct ControlSocketTests {
@@ -108,7 +108,7 @@ struct ControlSocketTests {
         let other = try talk(home.socket, request("messages.list", 1))
         #expect((other["error"] as? [String: Any])?["code"] as? String == "notOpen")
 
-        let collector = MessageCollector()
+        var collector = MessageCollector()
         let entry = MessageCollector.Entry(from: "", text: "x", bytes: 1, at: 0)
         for _ in 0..<10_000 { collector.add(entry) }
         #expect(collector.entries.count <= MessageCollector.entriesMaximum)

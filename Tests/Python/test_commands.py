@@ -4,8 +4,10 @@ import base64
 import json
 import os
 import pty
+import subprocess
+from contextlib import closing
 
-from support import run, start_subscriber
+from support import HUDDLE, RawClient, run, start_subscriber
 
 
 def test_text_and_lines(mesh):
@@ -75,3 +77,35 @@ def test_a_terminal_gets_no_control_characters(mesh):
     ada.publish("c", "\x1b[2J")
     assert subscriber.wait(60) == 0
     assert os.read(screen, 100) == b"\\u{1B}[2J\r\n"
+
+
+def test_an_endless_publish_warns_of_a_loss_at_once(mesh):
+    ada, _ = mesh.start("ada", "bob")
+    with subprocess.Popen([HUDDLE, "publish", "log", "--to", "bob"], env=ada.environment, bufsize=0,
+                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as command:
+        command.stdin.write(b"one\n")
+        assert b"bob has no subscriber" in command.stderr.readline()
+
+
+def test_messages_that_a_short_partition_delays_are_counted(mesh):
+    ada, bob, cy = mesh.start("ada", "bob", "cy")
+    readers = [start_subscriber(node, "log", "--count", "2") for node in (bob, cy)]
+    with subprocess.Popen([HUDDLE, "publish", "log"], env=ada.environment, bufsize=0, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as command:
+        command.stdin.write(b"one\n")
+        assert [reader.stdout.readline() for reader in readers] == [b"one\n"] * 2
+        mesh.partition(cy)
+        command.stdin.write(b"two\n")
+        assert readers[0].communicate()[0] == b"two\n"
+        mesh.wait_until(lambda: not all(member.is_present for member in ada.members()))
+        mesh.heal()
+        assert readers[1].communicate()[0] == b"two\n"
+        assert command.communicate()[0].startswith(b"2 messages received by") and command.returncode == 0
+
+
+def test_status_names_a_slow_subscriber(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("jobs"), closing(RawClient(ada)) as client:
+        client.send(op="messages.publish", channel="jobs", text="job", confirm="processed")
+        mesh.wait_until(lambda: "slowSubscribers" in ada.status())
+        assert b"for the subscriber of 'jobs' on bob" in run(ada, "status").stdout

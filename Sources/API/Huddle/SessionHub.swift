@@ -30,6 +30,7 @@ final class SessionHub {
     /// What ends with the session.
     final class Observers {
         let participants: Broadcast<ParticipantChange> = Broadcast(capacity: 4096)
+        let drops: Broadcast<ParticipantID> = Broadcast(capacity: 256)
         let values: Broadcast<ValueChange> = Broadcast(capacity: 4096)
         let notices: Broadcast<Notice> = Broadcast(capacity: 256)
         let backPressure: Broadcast<BackPressure> = Broadcast(capacity: 256)
@@ -176,6 +177,7 @@ final class SessionHub {
                     }
                 )
             }
+            if reason != .left { observers.drops.send(who.id) }
             publish(.left(node.participant(who)))
         case .leadChanged: publish(.lead(node.lead(of: key)))
         case .valueChanged(_, let key, let value, _):

@@ -107,8 +107,16 @@ final class ControlConnection {
         case .response(let tag, let body): send(line: LineEncoder.response(body, to: tag))
         case .failure(let tag, let failure): send(line: LineEncoder.failure(failure, id: tag.id))
         case .event(let kind, let body): send(line: LineEncoder.event(kind, body))
-        case .messages(let messages, let subscription):
-            didWrite(socket.send(bytes: encoder.events(for: messages, subscription: subscription)))
+        case .messages(let messages, let subscription, let areAwaited):
+            didWrite(
+                socket.send(
+                    bytes: encoder.events(
+                        for: messages,
+                        subscription: subscription,
+                        areAwaited: areAwaited
+                    )
+                )
+            )
         }
     }
 

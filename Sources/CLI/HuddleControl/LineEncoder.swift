@@ -33,8 +33,10 @@ struct LineEncoder {
     }
 
     /// Returns `message` events, each followed by its payload and a newline.
-    mutating func events(for messages: [Message], subscription: Int) -> [UInt8] {
-        let head: String = #"{"event":"message","subscription":\#(subscription),"#
+    mutating func events(for messages: [Message], subscription: Int, areAwaited: Bool) -> [UInt8] {
+        let head: String =
+            #"{"event":"message","subscription":\#(subscription),"#
+            + (areAwaited ? #""isAwaited":true,"# : "")
         var bytes: [UInt8] = []
         var last: (sender: ParticipantID, prefix: [UInt8])?
         for message in messages {

@@ -297,6 +297,7 @@ extension RequestFields {
             return names.count == field.elements?.count && (1...64).contains(names.count)
                 ? names : nil
         }
+        request.wantsReceipts = flag("receipts") == true
         request.session = self.text("session") ?? "room"
         request.confirmation = mode == .unreliable ? .accepted : level ?? .delivered
         (request.publication.mode, request.publication.waitsUntilRead) = (mode, level == .processed)

@@ -93,15 +93,25 @@ package actor Daemon: LoopActor {
         case .left:
             await services.chat.forgetRoom()
             await services.notices.forgetRoom()
+            await services.leases.forgetRoom()
             await services.rooms.announceDeparture()
         default: break
         }
+        await followRoom()
+    }
+
+    /// Does what the room's present state asks of the services; nothing here waits for the room.
+    private func followRoom() async {
+        await services.channels.update()
+        await services.gaps.update()
+        await services.leases.relieve()
         await services.chat.enterIfStarted()
     }
 
     private func maintain() async {
         while (try? await node.pause(for: .seconds(1))) != nil {
             await repairStorage()
+            await followRoom()
             await services.names.tick()
             await services.invites.announceClosed()
             if let (arrived, waiting) = await services.files.takeArrivals() {

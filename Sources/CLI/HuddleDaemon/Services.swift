@@ -8,6 +8,9 @@ struct Services: Sendable {
     let events: EventBus
     let names: NameService
     let sessions: SessionService
+    let leases: SessionLeases
+    let gaps: GapService
+    let channels: SharedChannels
     let chat: ChatService
     let files: FileService
     let values: ValueService
@@ -25,7 +28,17 @@ struct Services: Sendable {
         tasks = BackgroundTasks(on: node.loop)
         events = EventBus(on: node.loop)
         names = NameService(node: node, log: configuration.log)
-        sessions = SessionService(node: node)
+        leases = SessionLeases(node: node)
+        sessions = SessionService(node: node, leases: leases)
+        gaps = GapService(node: node)
+        channels = SharedChannels(
+            node: node,
+            tasks: tasks,
+            handlers: [
+                RollCall.channel: { _ in },
+                GapService.channel: { [gaps] in await gaps.receive($0) },
+            ]
+        )
         chat = ChatService(node: node, names: names, events: events, tasks: tasks)
         files = FileService(
             node: node,

@@ -30,7 +30,7 @@ struct PublicationTests {
                 while true {
                     let feed = await session.feed(on: "c", mode: .reliable)
                     try await clock.sleep(for: .milliseconds(random.next() % 80))
-                    let taken = feed.take(bytes: 1 << 20)
+                    let taken = feed.take(bytes: 1 << 20).messages
                     let count = Int(random.next() % UInt64(taken.count + 1))
                     feed.confirm(count)
                     ledger.read.withLock { $0 += taken.prefix(count).map(\.payload) }

@@ -4,7 +4,7 @@ import FoundationEssentials
 package struct ControlReply: Sendable {
     /// The members that any line may have.
     package struct Header: Decodable, Sendable {
-        let id: Int64?
+        package let id: Int64?
         package let event: String?
         package let error: ControlFailure?
         /// The size of the payload that follows a `message` event.

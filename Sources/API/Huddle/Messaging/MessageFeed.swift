@@ -25,16 +25,19 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
     package func wait() async -> Bool { await Waiter(self).wait() }
 
     /// Returns the next messages, and stops once they have about `bytes` together.
-    package func take(bytes: Int) -> [Message] {
-        var (messages, cost): ([Message], Int) = ([], 0)
+    ///
+    /// They are awaited if a sender waits to hear that one of them has been processed.
+    package func take(bytes: Int) -> (messages: [Message], areAwaited: Bool) {
+        var (messages, cost, areAwaited): ([Message], Int, Bool) = ([], 0, false)
         while cost < bytes,
             let slice = queue.update({ isClosed ? nil : $0.take(for: cursor.reader) })
         {
             let sender: Sender = slice.sender
             messages += slice.indices.lazy.map { Message(at: $0, of: slice.batch, from: sender) }
             cost += slice.batch.cost
+            areAwaited = areAwaited || slice.batch.envelope.flags.contains(.receipt)
         }
-        return messages
+        return (messages, areAwaited)
     }
 
     /// Counts the oldest `count` unconfirmed messages as processed, which lets their senders continue.

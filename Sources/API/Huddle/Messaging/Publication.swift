@@ -11,7 +11,7 @@ package struct Publication: Sendable {
     package enum Event: Sendable {
         /// It is in the send buffer of every recipient that responds.
         case accepted
-        /// At least one recipient has it, and only silent ones have not answered.
+        /// At least one recipient has answered, and only silent ones have not.
         case answered([Receipt])
         case finished([Receipt])
         case refused(MessengerError)
@@ -43,6 +43,10 @@ package struct Publication: Sendable {
     package var recipients: [NodeID]?
     /// Whether a receipt means that the messages were read, rather than queued for a reader.
     package var waitsUntilRead: Bool = false
+    /// If `false`, a recipient keeps the messages for a reader that comes later, and confirms at once.
+    package var needsReader: Bool = true
+    /// The time after which it fails for those that have not confirmed it.
+    package var expires: Duration?
     /// As in ``Session/sendFast(_:on:key:latest:to:)``.
     package var (key, isLatest): (UInt64, Bool) = (0, false)
 
@@ -69,7 +73,8 @@ package struct Publication: Sendable {
             channel: Channel(channel, lane: mode.lane),
             payloads: PayloadList(payloads),
             recipients: .only(audience.participants.map(\.participantID).sorted()),
-            flags: [.needsReader, waitsUntilRead ? .receipt : .awaited]
+            flags: [needsReader ? .needsReader : .plain, waitsUntilRead ? .receipt : .awaited],
+            expires: expires
         )
         (message.key, message.latest) = (key, isLatest)
         // The handler runs as a job of its own, so that it may call the node.
@@ -93,8 +98,8 @@ package struct Publication: Sendable {
 /// The recipients of a publication at the time when it was sent.
 private struct Audience: Sendable {
     let participants: [Participant]
-    /// The nodes outside the session that were chosen, or that may be in it while out of reach.
-    private let outsiders: [NodeID]
+    /// The outcomes for the nodes outside the session that were chosen, or that may be in it while out of reach.
+    private let outsiders: [Publication.Receipt]
     private let messageCount: Int
 
     init(of publication: Publication, in session: Session, on node: isolated Node) {
@@ -110,6 +115,15 @@ private struct Audience: Sendable {
         let absent: [NodeID] = chosen == nil ? node.absentMembers : []
         outsiders = Set(chosen ?? absent).sorted().filter { id in !others.contains { $0.node == id }
         }
+        .map { id in
+            let isPresent: Bool = node.members.contains { $0.node == id && $0.isPresent }
+            return Publication.Receipt(
+                node: id,
+                name: node.name(of: id),
+                outcome: isPresent ? .noSubscriber : .failed,
+                count: 0
+            )
+        }
     }
 
     func describe(_ event: MessagingEvent?, on node: isolated Node) -> Publication.Event? {
@@ -117,7 +131,7 @@ private struct Audience: Sendable {
         case .accepted: return .accepted
         case .continued(let request):
             return node.driver.engine.messaging.report(of: request).map {
-                .answered(receipts($0, on: node))
+                .answered(receipts($0))
             }
         case .finished(_, let report):
             for case .tooLarge(let size, let limit)? in [report.refusal]
@@ -126,13 +140,13 @@ private struct Audience: Sendable {
                 return .refused(.tooLarge(size: size, limit: limit))
             }
             return report.refusal == nil
-                ? .finished(receipts(report, on: node)) : .refused(.sessionInvalidated)
+                ? .finished(receipts(report)) : .refused(.sessionInvalidated)
         case nil: return .refused(.sessionInvalidated)
         default: return nil
         }
     }
 
-    private func receipts(_ report: SendReport, on node: isolated Node) -> [Publication.Receipt] {
+    private func receipts(_ report: SendReport) -> [Publication.Receipt] {
         participants.map { participant in
             let id: ParticipantID = participant.participantID
             let failure: SendReport.Failure? = report.failures.first { $0.participant == id }
@@ -149,24 +163,33 @@ private struct Audience: Sendable {
                 count: failure?.confirmed ?? (outcome == .received ? messageCount : 0)
             )
         }
-            + outsiders.map { id in
-                let isPresent: Bool = node.members.contains { $0.node == id && $0.isPresent }
-                return Publication.Receipt(
-                    node: id,
-                    name: node.name(of: id),
-                    outcome: isPresent ? .noSubscriber : .failed,
-                    count: 0
-                )
-            }
+            + outsiders
     }
 }
 
 extension Session {
     /// Whether this node is a participant, without waiting for its thread.
     package var isJoined: Bool { node.sends.isOpen(key) }
+
+    /// The participants that go without having left: they have crashed, or stayed out of reach.
+    package func droppedParticipants() async -> MailboxSequence<ParticipantID> {
+        await node.withHub(of: key) { hub, _ in hub.observers.drops.subscribe() }
+    }
 }
 
 extension Node {
+    /// The channels on which a member's slow reader keeps this node's senders waiting.
+    package var slowReaders: [(node: NodeID, channel: String)] {
+        driver.engine.messaging.slowReaders
+    }
+
+    /// Whether a member takes part in a session, and is not away.
+    package func isPresent(_ member: NodeID, in session: Session) -> Bool {
+        state(of: session.key)?.participants.contains {
+            $0.process.nodeID == member && $0.isPresent
+        } == true
+    }
+
     /// The members that are out of reach and have no other process that is present.
     fileprivate var absentMembers: [NodeID] {
         let all: [Member] = members

@@ -14,14 +14,19 @@ struct PublishCommand {
 
     /// The most requests that wait for their receipts.
     private static let window: Int = 64
+    /// A node gives up on a silent member after 30 s; one of an older version then sends no `receipt`.
+    private static let receiptTimeout: Duration = .seconds(40)
     private static let batchLimit: Int = 1024
 
     private let client: ControlClient
     private let options: [JSON.Member]
     private let isFast: Bool
-    private var inFlight: [ControlClient.Pending] = []
-    private var messageCount: Int = 0
-    private var recipients: [PublishReceipt.Recipient] = []
+    private var tally: ReceiptTally
+    private var (unanswered, messageCount): (Int, Int) = (0, 0)
+    /// Whether more input may follow, so that a loss cannot wait for the summary.
+    private var isStreaming: Bool = false
+
+    private var recipients: [PublishReceipt.Recipient] { tally.totals(after: messageCount) }
 
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
@@ -33,7 +38,8 @@ struct PublishCommand {
         } else {
             try command.sendInput(isRaw: invocation.has("--raw"))
         }
-        while !command.inFlight.isEmpty { try command.receiveReceipt() }
+        while command.unanswered > 0 { try command.receive() }
+        while command.tally.expectsMore, try command.receive() {}
         return command.report(asJSON: invocation.wantsJSON, isAddressed: invocation.has("--to"))
     }
 
@@ -42,21 +48,20 @@ struct PublishCommand {
         isFast = invocation.value("--lane")?.lowercased() == "fast"
         options =
             try invocation.channelFields() + [
-                JSON.Member("confirm", isFast ? "accepted" : "processed")
+                JSON.Member("confirm", isFast ? "accepted" : "processed"),
+                JSON.Member("receipts", true),
             ]
             + (to.isEmpty ? [] : [JSON.Member("to", .array(to.map(JSON.string)))])
+        tally = ReceiptTally(isAddressed: !to.isEmpty)
         client = try invocation.connect()
     }
 
     private mutating func sendInput(isRaw: Bool) throws(Failure) {
         var input: FrameBuffer = FrameBuffer()
+        isStreaming = true
+        defer { isStreaming = false }
         while true {
-            // A slow pipe or a person should not have to finish before an error shows.
-            while !inFlight.isEmpty,
-                client.hasInput || !waitReadable([0, client.descriptor], within: .seconds(60))[0]
-            {
-                guard try receiveReceipt(within: .milliseconds(10)) else { break }
-            }
+            try awaitInput()
             guard let bytes = readSome(0, limit: 64 << 10) else {
                 throw Failure(
                     "file",
@@ -91,50 +96,40 @@ struct PublishCommand {
 
     private mutating func send(_ payloads: [[UInt8]]) throws(Failure) {
         try check(size: payloads[0].count)
-        if inFlight.count >= Self.window { try receiveReceipt() }
+        while unanswered >= Self.window { try receive() }
         let lengths: JSON.Member = JSON.Member("length", .array(payloads.map { .count($0.count) }))
-        inFlight.append(
-            try client.send("messages.publish", options + [lengths], payloads: payloads)
-        )
-        messageCount += payloads.count
+        _ = try client.send("messages.publish", options + [lengths], payloads: payloads)
+        (unanswered, messageCount) = (unanswered + 1, messageCount + payloads.count)
     }
 
-    /// Adds the oldest request's receipts to the totals, and returns whether they came in time.
-    @discardableResult
-    private mutating func receiveReceipt(
-        within timeout: Duration = .seconds(365 * 86_400)
-    ) throws(Failure) -> Bool {
-        let reply: ControlReply
-        do {
-            reply = try client.answer(to: inFlight[0], within: timeout)
-        } catch {
-            guard error.code == "timeOut" else { throw error }
-            return false
+    /// Takes the node's lines until there is input; a slow pipe should not have to end before a loss shows.
+    private mutating func awaitInput() throws(Failure) {
+        while true {
+            while client.hasInput { try receive() }
+            let isReadable: [Bool] = waitReadable([0, client.descriptor], within: .seconds(60))
+            if isReadable[0] { return }
+            if isReadable[1] { try receive() }
         }
-        inFlight.removeFirst()
-        for receipt in isFast ? [] : try reply.decode(PublishReceipt.self).recipients {
-            guard
-                let index = recipients.firstIndex(where: { $0.fingerprint == receipt.fingerprint })
-            else {
-                recipients.append(receipt)
-                continue
-            }
-            let order: [Publication.Receipt.Outcome] = [
-                .failed, .pending, .noSubscriber, .received,
-            ]
-            recipients[index].outcome =
-                order.first(where: [receipt.outcome, recipients[index].outcome].contains) ?? .failed
-            recipients[index].count += receipt.count
+    }
+
+    /// Waits for a response or a `receipt`, and adds it to the totals; returns `false` if none came.
+    @discardableResult
+    private mutating func receive() throws(Failure) -> Bool {
+        guard let line = try client.nextEvent(within: Self.receiptTimeout) else { return false }
+        if let error = line.header.error { throw error }
+        let isResponse: Bool = line.header.event == nil
+        if isResponse { unanswered -= 1 }
+        guard !isFast, isResponse || line.header.event == EventKind.receipt.rawValue else {
+            return true
+        }
+        let receipts: [PublishReceipt.Recipient] = try line.decode(PublishReceipt.self).recipients
+        for warning in tally.add(receipts, isResponse: isResponse) where isStreaming {
+            Terminal.log("huddle: warning: \(warning)")
         }
         return true
     }
 
-    private mutating func report(asJSON: Bool, isAddressed: Bool) -> Int32 {
-        // A member that came or went has confirmed only the requests that included it.
-        for index in recipients.indices
-        where recipients[index].outcome == .received && recipients[index].count < messageCount {
-            recipients[index].outcome = .noSubscriber
-        }
+    private func report(asJSON: Bool, isAddressed: Bool) -> Int32 {
         let summary: Summary = Summary(
             messages: messageCount,
             recipients: isFast ? nil : recipients

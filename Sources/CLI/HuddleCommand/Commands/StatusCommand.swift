@@ -100,6 +100,11 @@ enum StatusCommand {
                     + "run 'huddle files get --all'"
             )
         }
+        for slow in status.slowSubscribers ?? [] {
+            lines.append(
+                "\(label("waiting"))for the subscriber of '\(slow.channel.printable)' on \(slow.name.printable)"
+            )
+        }
         if !status.invites.isEmpty {
             let slots = status.invites.joined(separator: ", ")
             lines.append("\(label("open"))invitation \(slots)")

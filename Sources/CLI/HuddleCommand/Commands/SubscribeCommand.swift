@@ -37,7 +37,7 @@ enum SubscribeCommand {
                 (count, remaining) = (count + 1, remaining - 1)
             } else if event.header.event == EventKind.gap.rawValue {
                 Terminal.log(
-                    "huddle: warning: this node was out of reach, and may have missed messages"
+                    "huddle: warning: a publisher or this node was out of reach, and messages may be missing"
                 )
             }
             if count > 0,

@@ -29,73 +29,38 @@ actor ChatService: LoopActor {
     private let names: NameService
     private let events: EventBus
     private let tasks: BackgroundTasks
+    private let outbox: ChatOutbox
     private var session: Session?
+    private var isEntering: Bool = false
     /// The browser guests that this node has published.
     private var ownGuests: [String] = []
 
     init(node: Node, names: NameService, events: EventBus, tasks: BackgroundTasks) {
         (self.node, self.names, self.events, self.tasks) = (node, names, events, tasks)
-        loop = node.loop
+        (loop, outbox) = (node.loop, ChatOutbox(node: node))
     }
 
     // MARK: Sending
 
-    func send(
-        _ text: String,
-        guest: String?,
-        for client: Client,
-        since arrival: Instant
-    ) async throws -> ChatReceipt {
+    /// Sends a line to the members that the room has now; each is named as delivered or missed.
+    func send(_ text: String, guest: String?, for client: Client) async throws -> ChatReceipt {
         try ChatReceipt.checkLength(of: text)
-        let session: Session = try await client.holding(.room) {
-            // In a running chat the time in the queue counts, so that a batch of lines waits only once.
-            let waited: Duration = self.session == nil ? .zero : loop.now - arrival
-            let session: Session = try await enter()
-            await waitForListeners(session, for: .seconds(2) - waited)
-            return session
-        }
-        let own = await session.localParticipant
-        let others = await session.participants.filter { $0.id != own?.id }
-        // A member that is away had no chance to enter the chat. One that is present and stays out is a
-        // program without a chat, such as a game.
-        let listeners: Set<NodeID> = Set(others.map(\.node))
-        let outside: [Member] = await node.members.filter {
-            !$0.isPresent && !$0.isLocal && !listeners.contains($0.node)
-        }
+        let session: Session = try await client.holding(.room) { try await enter() }
+        var seen: Set<NodeID> = [node.id]
+        let members: [Member] = await node.members.filter { seen.insert($0.node).inserted }
         let line: ChatLine = ChatLine(text: text, guest: guest)
         let author: String = line.author(sentBy: node.configuration.displayName)
         await record(ChatEvent(from: author, text: text, isLocal: true))
-        // Who is away seldom comes back while somebody waits for the prompt.
-        let present: [NodeID] = await node.members.filter(\.isPresent).map(\.node)
-        let areAllPresent: Bool = others.allSatisfy { $0.isPresent && present.contains($0.node) }
-        let deadline: Duration = areAllPresent ? .seconds(30) : .seconds(5)
-        var missed: Set<ParticipantID> = []
-        do {
-            try await session.send(line.payload, on: ChatRoom.channel, deadline: deadline)
-        } catch {
-            switch error {
-            case .notDelivered(let failures): missed = Set(failures.keys)
-            case .deadlineExceeded(let undelivered): missed = undelivered
-            default: throw error
-            }
-        }
-        func named(_ list: [Participant]) -> [String] { list.map { $0.node.displayName($0.name) } }
-        return ChatReceipt(
-            delivered: named(others.filter { !missed.contains($0.participantID) }),
-            missed: named(others.filter { missed.contains($0.participantID) })
-                + outside.map { $0.node.displayName($0.name) }
+        let outcomes: [NodeID: Bool] = await outbox.send(
+            line.payload,
+            to: members.map(\.node),
+            in: session
         )
-    }
-
-    /// Waits until every present member takes part, for at most `timeout`: they enter by themselves.
-    private func waitForListeners(_ session: Session, for timeout: Duration) async {
-        let deadline: Instant = loop.now + timeout
-        while loop.now < deadline, !Task.isCancelled {
-            let listeners = Set(await session.participants.map(\.node))
-            let present = await node.members.filter(\.isPresent).map(\.node)
-            guard !present.allSatisfy(listeners.contains) else { return }
-            await node.sleep(for: .milliseconds(50))
+        let directory: MemberDirectory = await names.directory()
+        func named(_ isDelivered: Bool) -> [String] {
+            members.filter { outcomes[$0.node] == isDelivered }.map { directory.name(of: $0.node) }
         }
+        return ChatReceipt(delivered: named(true), missed: named(false))
     }
 
     // MARK: Guests
@@ -137,12 +102,18 @@ actor ChatService: LoopActor {
 
     /// Everybody in the room hears the chat, once somebody has begun one.
     func enterIfStarted() async {
-        guard session == nil, let room = await node.room else { return }
+        guard session?.isJoined != true, !isEntering, let room = await node.room else { return }
         for running in await room.sessions
         where await node.activity(of: running.id) == "huddle.\(ChatRoom.name)" {
-            // After a failure, the next update of the room tries again.
-            _ = try? await enter()
+            isEntering = true
+            await tasks.run { await self.finishEntering() }
         }
+    }
+
+    /// After a failure, the next update of the room tries again.
+    private func finishEntering() async {
+        _ = try? await enter()
+        isEntering = false
     }
 
     /// What was said in a room stays there.

@@ -16,7 +16,7 @@ package actor Client: LoopActor {
 
     private let router: RequestRouter
     private nonisolated let executor: any TaskExecutor
-    private var queue: RequestQueue<(request: ClientRequest, arrival: Instant)> = RequestQueue()
+    private var queue: RequestQueue<ClientRequest> = RequestQueue()
     /// The tasks of the unanswered requests, in the order of their starts.
     private var tasks: [(number: Int, task: Task<Void, Never>, writesValues: Bool)] = []
     private var lastNumber: Int = 0
@@ -44,7 +44,7 @@ package actor Client: LoopActor {
             unansweredCount += 1
         }
         queue.append(
-            (request, loop.turnInstant),
+            request,
             scope: request.scope,
             byteCount: request.byteCount
         )
@@ -116,18 +116,18 @@ package actor Client: LoopActor {
     }
 
     private func startReadyRequests() {
-        while !isClosed, let (next, arrival) = queue.popReady() {
+        while !isClosed, let next = queue.popReady() {
             switch next.body {
             case .message(let request):
                 // A task would cost more than sending the message.
                 router.assumeIsolated { $0.route(request, tag: next.tag, of: self) }
-            case .other(let request): start(request, tag: next.tag, receivedAt: arrival)
+            case .other(let request): start(request, tag: next.tag)
             }
         }
         set(.queueFull, queue.isFull)
     }
 
-    private func start(_ request: Request, tag: RequestTag, receivedAt arrival: Instant) {
+    private func start(_ request: Request, tag: RequestTag) {
         let writes: [Task<Void, Never>] =
             request.readsCurrentValues ? tasks.filter(\.writesValues).map(\.task) : []
         lastNumber += 1
@@ -136,7 +136,7 @@ package actor Client: LoopActor {
         // With this preference, calls between the node's actors do not suspend, so every wait is a real one.
         let task: Task<Void, Never> = Task(executorPreference: request.isHeavy ? nil : executor) {
             [lastNumber] in
-            await self.serve(request, tag, number: lastNumber, after: writes, receivedAt: arrival)
+            await self.serve(request, tag, number: lastNumber, after: writes)
         }
         tasks.append((lastNumber, task, request.writesValues))
     }
@@ -145,12 +145,11 @@ package actor Client: LoopActor {
         _ request: Request,
         _ tag: RequestTag,
         number: Int,
-        after writes: [Task<Void, Never>],
-        receivedAt arrival: Instant
+        after writes: [Task<Void, Never>]
     ) async {
         endHold(.all)
         for write in writes { await write.value }
-        await router.respond(to: request, tag: tag, of: self, receivedAt: arrival)
+        await router.respond(to: request, tag: tag, of: self)
         tasks.removeAll { $0.number == number }
         unansweredCount -= 1
         if let hold = request.holdUntilAnswered { endHold(hold) }

@@ -7,8 +7,8 @@ package enum ClientOutput: Sendable {
     case response(RequestTag, Body?)
     case failure(RequestTag, ControlFailure)
     case event(EventKind, Body)
-    /// Sent only while the link ``ClientLink/isDrained``.
-    case messages([Message], subscription: Int)
+    /// Sent only while the link ``ClientLink/isDrained``; a sender waits for the acknowledgment of awaited ones.
+    case messages([Message], subscription: Int, areAwaited: Bool)
 }
 
 /// The way from a daemon to one client: a socket, or a simulated program.

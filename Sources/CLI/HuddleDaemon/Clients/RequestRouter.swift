@@ -42,13 +42,19 @@ actor RequestRouter: LoopActor {
                     for: client,
                     node: node,
                     names: services.names,
-                    sessions: services.sessions
+                    sessions: services.sessions,
+                    gaps: services.gaps
                 )
             publisher?.assumeIsolated { $0.publish(request, tag: tag) }
         case .subscription(let request):
             subscriptions =
                 subscriptions
-                ?? SubscriptionTable(for: client, node: node, sessions: services.sessions)
+                ?? SubscriptionTable(
+                    for: client,
+                    node: node,
+                    sessions: services.sessions,
+                    gaps: services.gaps
+                )
             subscriptions?.assumeIsolated { $0.handle(request, tag: tag) }
         }
     }
@@ -57,11 +63,10 @@ actor RequestRouter: LoopActor {
     func respond(
         to request: Request,
         tag: RequestTag,
-        of client: Client,
-        receivedAt arrival: Instant
+        of client: Client
     ) async {
         do {
-            let body: ClientOutput.Body? = try await perform(request, client, receivedAt: arrival)
+            let body: ClientOutput.Body? = try await perform(request, client)
             client.link.send(.response(tag, body))
         } catch {
             client.link.send(.failure(tag, ControlFailure(describing: error)))
@@ -74,8 +79,7 @@ actor RequestRouter: LoopActor {
     /// A step that waits before the request has taken effect must run in ``Client/holding(_:_:)``.
     private func perform(
         _ request: Request,
-        _ client: Client,
-        receivedAt arrival: Instant
+        _ client: Client
     ) async throws -> ClientOutput.Body? {
         let (rooms, files, values, sessions) = (
             services.rooms, services.files, services.values, services.sessions
@@ -128,7 +132,7 @@ actor RequestRouter: LoopActor {
                 .run(plan) { client.link.send(.event(.sample, $0)) }
 
         case .sendChat(let text, let guest):
-            return try await services.chat.send(text, guest: guest, for: client, since: arrival)
+            return try await services.chat.send(text, guest: guest, for: client)
         case .listNotices: return await services.notices.list()
         case .answerNotice(let number, let isAccepted):
             let chosen: Int? = number?.whole.map { Int($0) }

@@ -70,12 +70,14 @@ actor FileService: LoopActor {
                 "a file has at most \(FileSharing.recipientLimit) recipients"
             )
         }
+        var addressees: Set<NodeID> = Set(recipients.isEmpty ? await presentMembers() : recipients)
         let sharing: FileSharing = try await tracker.sharing(on: self)
         let (batch, offers): ([OfferMaker.Prepared], [Offer])
         do {
             let count: Int = min(try await awaitQuota(), FileSharing.batchLimit)
             let leading: [FilePath] = Array(paths.prefix(count))
             batch = try await maker.prepare(leading, to: recipients, guest: guest, in: sharing)
+            if recipients.isEmpty { addressees.formUnion(await presentMembers()) }
             offers = try await offer(batch.map(\.draft), in: sharing).map(Offer.init)
         } catch {
             throw OfferMaker.failure(error, sending: paths[0])
@@ -89,9 +91,12 @@ actor FileService: LoopActor {
             records.set(record, for: offer)
         }
         flush()
+        if recipients.isEmpty { tracker.expect(addressees, for: offers) }
         // The members join the session of the room's first file by themselves.
-        while loop.now < tracker.joinDeadline, await isAwaitingMembers(sharing.session) {
-            try await node.pause(for: .milliseconds(20))
+        for member in addressees.sorted()
+        where await RollCall(node: node).wait(for: member, toJoin: sharing.session) == .abstains {
+            addressees.remove(member)
+            if recipients.isEmpty { tracker.expect(addressees, for: offers) }
         }
         let people: RecipientList = await tracker.recipientList()
         return zip(offers, batch.map(\.draft.source)).map { offer, source in
@@ -130,11 +135,11 @@ actor FileService: LoopActor {
         return limit - tracker.ownOffers.count
     }
 
-    private func isAwaitingMembers(_ session: Session) async -> Bool {
-        let joined: [NodeID] = await session.participants.map(\.node)
-        return await node.members.contains {
-            $0.isPresent && !$0.hasTemporaryKey && !joined.contains($0.node)
-        }
+    /// The other members that are present, without programs, which fetch files only for others.
+    private func presentMembers() async -> [NodeID] {
+        await node.members.filter { $0.isPresent && !$0.hasTemporaryKey && $0.node != node.id }.map(
+            \.node
+        )
     }
 
     /// Lists all offers, or those with the given IDs, even if they have finished and made room.

@@ -19,8 +19,8 @@ final class OfferTracker {
     private let log: @Sendable (String) -> Void
     private var joining: Task<FileSharing, any Error>?
     private var joined: FileSharing?
-    /// Until when a send waits for the other members to join.
-    private(set) var joinDeadline: Instant = .zero
+    /// The members that were present when this node made an offer, by its key.
+    private var addressees: [String: Set<NodeID>] = [:]
     private(set) var offers: OfferList = OfferList()
     private var reports: ProgressReports = ProgressReports()
     private var alerts: OfferAlerts = OfferAlerts()
@@ -66,7 +66,7 @@ final class OfferTracker {
                 do {
                     guard let room = await node.room else { throw HuddleError.noRoom }
                     let sharing: FileSharing = try await FileSharing(Self.sessionName, in: room)
-                    (joined, joinDeadline) = (sharing, node.instant + .seconds(2))
+                    joined = sharing
                     downloader.didJoin(sharing)
                     Task { await follow(sharing, on: owner) }
                     return sharing
@@ -169,6 +169,7 @@ final class OfferTracker {
         }
         downloader.cancel(offer)
         reports.forget(offer)
+        addressees[offer.key] = nil
         records.set(nil, for: offer)
     }
 
@@ -248,7 +249,7 @@ final class OfferTracker {
     }
 
     private func isFinished(_ offer: Offer, _ people: RecipientList, ignoringAbsent: Bool) -> Bool {
-        var entries: [NodeID: ProgressReports.Entry] = reports.entries(for: offer)
+        var entries: [NodeID: ProgressReports.Entry] = self.entries(for: offer)
         if !node.configuration.isEphemeral { entries[node.id] = downloader.state(of: offer) }
         return people.isFinished(offer, reports: entries, ignoringAbsent: ignoringAbsent)
     }
@@ -295,6 +296,23 @@ final class OfferTracker {
         }
     }
 
+    /// Lists these members as the recipients of new offers, even before they have joined the session.
+    func expect(_ members: Set<NodeID>, for new: [Offer]) {
+        if addressees.count > 2 * FileSharing.offerLimit.own {
+            let listed: Set<String> = Set(offers.current.map(\.key))
+            addressees = addressees.filter { listed.contains($0.key) }
+        }
+        for offer in new { addressees[offer.key] = members }
+    }
+
+    private func entries(for offer: Offer) -> [NodeID: ProgressReports.Entry] {
+        var entries: [NodeID: ProgressReports.Entry] = reports.entries(for: offer)
+        for member in addressees[offer.key] ?? [] where entries[member] == nil {
+            entries[member] = (.offered, 0)
+        }
+        return entries
+    }
+
     func recipientList() async -> RecipientList {
         await RecipientList(in: joined?.session, of: node, directory: names.directory())
     }
@@ -308,7 +326,7 @@ final class OfferTracker {
             record: records[offer]
         )
         if info.isLocal {
-            info.recipients = people.recipients(of: offer, reports: reports.entries(for: offer))
+            info.recipients = people.recipients(of: offer, reports: entries(for: offer))
         }
         return info
     }

@@ -2,6 +2,28 @@ import Huddle
 import MeshNet
 import MeshWire
 
+/// The start of one channel's newest messages; it ends with its client or its session.
+struct MessageCollector {
+    typealias Entry = MessageList.Entry
+
+    /// For all clients together, which makes 64 MiB at the most.
+    static let countMaximum: Int = 64
+    static let entriesMaximum: Int = 4096
+    static let textBytes: Int = 256
+
+    private(set) var entries: [Entry] = []
+    private(set) var dropped: Int = 0
+    /// What fills it.
+    var task: Task<Void, Never>?
+
+    mutating func add(_ entry: Entry) {
+        entries.append(entry)
+        guard entries.count > Self.entriesMaximum else { return }
+        entries.removeFirst(Self.entriesMaximum / 8)
+        dropped += Self.entriesMaximum / 8
+    }
+}
+
 /// Serves the older message operations, which keep a channel's newest messages to be polled.
 actor ChannelCollectors: LoopActor {
     /// A channel as a request names it.
@@ -22,22 +44,10 @@ actor ChannelCollectors: LoopActor {
         let mode: DeliveryMode
     }
 
-    /// The start of the newest messages; it ends with its client or its session.
-    private struct Collector {
-        var entries: [MessageList.Entry] = []
-        var dropped: Int = 0
-        var task: Task<Void, Never>?
-    }
-
-    /// For all clients together, which makes 64 MiB at the most.
-    private static let collectorLimit: Int = 64
-    private static let entryLimit: Int = 4096
-    private static let textBytes: Int = 256
-
     nonisolated let loop: EventLoop
     private let node: Node
     private let sessions: SessionService
-    private var collectors: [Key: Collector] = [:]
+    private var collectors: [Key: MessageCollector] = [:]
 
     init(node: Node, sessions: SessionService) {
         (self.node, self.sessions, loop) = (node, sessions, node.loop)
@@ -46,14 +56,14 @@ actor ChannelCollectors: LoopActor {
     func open(_ address: Address, for client: Client) async throws {
         let key: Key = try await key(address, client)
         guard await !client.isClosed, collectors[key] == nil else { return }
-        guard collectors.count < Self.collectorLimit else {
+        guard collectors.count < MessageCollector.countMaximum else {
             throw ControlFailure(
                 "tooMany",
-                "too many open channels: the limit is \(Self.collectorLimit)",
+                "too many open channels: the limit is \(MessageCollector.countMaximum)",
                 hint: "a channel stays open until the connection that opened it closes"
             )
         }
-        collectors[key] = Collector()
+        collectors[key] = MessageCollector()
         let messages: MailboxSequence<Message> = await Session(id: key.session, node: node)
             .messages(on: key.channel, mode: key.mode)
         collectors[key]?.task = Task {
@@ -114,16 +124,14 @@ actor ChannelCollectors: LoopActor {
     }
 
     private func add(_ message: Message, to key: Key) {
-        collectors[key]?.entries.append(
-            MessageList.Entry(
+        let head: ArraySlice<UInt8> = message.payload.prefix(MessageCollector.textBytes)
+        collectors[key]?.add(
+            MessageCollector.Entry(
                 from: hexadecimal(message.from.bytes),
-                text: String(decoding: message.payload.prefix(Self.textBytes), as: UTF8.self),
+                text: String(decoding: head, as: UTF8.self),
                 bytes: message.payload.count,
                 at: loop.now.nanoseconds
             )
         )
-        guard collectors[key]?.entries.count ?? 0 > Self.entryLimit else { return }
-        collectors[key]?.entries.removeFirst(Self.entryLimit / 8)
-        collectors[key]?.dropped += Self.entryLimit / 8
     }
 }

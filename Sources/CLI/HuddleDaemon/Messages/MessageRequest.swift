@@ -8,6 +8,8 @@ package enum MessageRequest: Sendable {
         /// Names or fingerprints; `nil` selects everybody.
         package var to: [String]?
         package var confirmation: Confirmation = .delivered
+        /// Whether a `receipt` event gives the outcomes that the response has left open.
+        package var wantsReceipts: Bool = false
 
         package init(_ publication: Publication) { self.publication = publication }
     }

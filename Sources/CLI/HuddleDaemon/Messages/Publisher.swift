@@ -3,7 +3,7 @@ import MeshCrypto
 import MeshNet
 import MeshWire
 
-/// The response to `messages.publish`, and the `undelivered` event.
+/// The response to `messages.publish`, and the `undelivered` and `receipt` events.
 package struct PublishReceipt: Codable, Sendable {
     package struct Recipient: Codable, Sendable {
         package let name: String
@@ -34,13 +34,18 @@ package struct PublishReceipt: Codable, Sendable {
 actor Publisher: LoopActor {
     private struct Entry {
         let tag: RequestTag
-        let confirmation: Confirmation
-        let isAddressed: Bool
+        /// Without its payloads.
+        let request: MessageRequest.Publish
         /// Its share of `waitingBytes`; zero once the node has accepted it.
         var bytes: Int
         var isAnswered: Bool = false
-        /// The node's number for it, once it is sent.
-        var publication: UInt64?
+        /// The recipients whose final outcome has been reported.
+        var decided: [NodeID] = []
+        /// Its session and the node's number for it, once it is sent.
+        var sent: (session: Session, number: UInt64)?
+
+        var isAddressed: Bool { request.to != nil }
+        var channel: String { request.publication.channel }
     }
 
     /// The most that may wait for acceptance before the client is held back.
@@ -50,31 +55,38 @@ actor Publisher: LoopActor {
     private let client: Client
     private let node: Node
     private let names: NameService
-    private let sessionService: SessionService
+    private let sessions: SessionService
+    private let gaps: GapService
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
-    private var sessions: [String: Session] = [:]
+    /// The sessions that this client has named.
+    private var known: [String: Session] = [:]
+    /// Whether each member had a subscriber when it last answered, on the channel that was used last.
+    private var readers: (channel: String, members: [NodeID: Bool]) = ("", [:])
     private var (waitingBytes, unanswered): (Int, Int) = (0, 0)
     private var (isPaused, isClosed): (Bool, Bool) = (false, false)
 
-    init(for client: Client, node: Node, names: NameService, sessions: SessionService) {
-        (self.client, self.node, self.names, sessionService) = (client, node, names, sessions)
-        loop = node.loop
+    init(
+        for client: Client,
+        node: Node,
+        names: NameService,
+        sessions: SessionService,
+        gaps: GapService
+    ) {
+        (self.client, self.node, loop) = (client, node, node.loop)
+        (self.names, self.sessions, self.gaps) = (names, sessions, gaps)
     }
 
     func publish(_ request: MessageRequest.Publish, tag: RequestTag) {
         let bytes: Int = request.publication.payloads.reduce(0) { $0 + $1.count + 64 }
+        var options: MessageRequest.Publish = request
+        options.publication.payloads = []
         lastNumber += 1
-        entries[lastNumber] = Entry(
-            tag: tag,
-            confirmation: request.confirmation,
-            isAddressed: request.to != nil,
-            bytes: bytes
-        )
+        entries[lastNumber] = Entry(tag: tag, request: options, bytes: bytes)
         (waitingBytes, unanswered) = (waitingBytes + bytes, unanswered + 1)
         let keys: [NodeID]? = request.to?.compactMap(NodeID.init(fingerprint:))
-        if keys?.count == request.to?.count,
-            let session = sessions[request.session], session.isJoined
+        if keys?.count == request.to?.count, let session = known[request.session],
+            sessions.leases.assumeIsolated({ $0.retain(session) })
         {
             send(request.publication, number: lastNumber, in: session, to: keys)
         } else {
@@ -88,8 +100,8 @@ actor Publisher: LoopActor {
     /// Withdraws what still waits for acceptance, so that clients that have gone hold no memory.
     func close() {
         isClosed = true
-        for entry in entries.values where entry.bytes > 0 {
-            if let number = entry.publication { withdrawIfWaiting(number) }
+        for (_, entry) in entries.sorted(by: { $0.key < $1.key }) where entry.bytes > 0 {
+            if let number = entry.sent?.number { withdrawIfWaiting(number) }
         }
     }
 
@@ -97,7 +109,7 @@ actor Publisher: LoopActor {
         Task {
             // Acceptance is reported at the end of the node's turn.
             await loop.sleep(for: .milliseconds(10))
-            guard entries.values.contains(where: { $0.publication == publication && $0.bytes > 0 })
+            guard entries.values.contains(where: { $0.sent?.number == publication && $0.bytes > 0 })
             else { return }
             await Publication.withdraw(publication, on: node)
         }
@@ -106,32 +118,30 @@ actor Publisher: LoopActor {
     /// Sends a request whose session must be joined first, or whose recipients are given by name.
     private func resolveAndSend(_ request: MessageRequest.Publish, number: Int) async {
         do {
-            let session: Session = try await session(request.session)
+            _ = try await node.requireRoom()
             var keys: [NodeID]? = request.to.map { _ in [] }
             for name in request.to ?? [] { keys?.append(try await names.peer(name)) }
+            let session: Session = try await sessions.acquire(request.session)
+            known = known.filter(\.value.isJoined)
+            known[request.session] = session
             send(request.publication, number: number, in: session, to: keys)
         } catch {
             fail(number, ControlFailure(describing: error))
         }
     }
 
-    private func session(_ name: String) async throws -> Session {
-        if let known = sessions[name], known.isJoined { return known }
-        let session: Session = try await sessionService.joinForMessages(name)
-        sessions = sessions.filter(\.value.isJoined)
-        sessions[name] = session
-        return session
-    }
-
     private func send(_ given: Publication, number: Int, in session: Session, to keys: [NodeID]?) {
         var publication: Publication = given
         publication.recipients = keys
+        if keys == nil, given.mode == .reliable {
+            gaps.assumeIsolated { $0.noteBroadcast(in: session.id, on: given.channel) }
+        }
         let sent: UInt64 = node.assumeIsolated { [publication] node in
             publication.send(in: session, on: node) { event in
                 self.assumeIsolated { $0.handle(event, of: number) }
             }
         }
-        entries[number]?.publication = sent
+        entries[number]?.sent = (session, sent)
         if isClosed { withdrawIfWaiting(sent) }
     }
 
@@ -142,28 +152,66 @@ actor Publisher: LoopActor {
         case .accepted:
             waitingBytes -= entry.bytes
             entries[number]?.bytes = 0
-            if entry.confirmation == .accepted { answer(number, .response(entry.tag, nil)) }
+            if entry.request.confirmation == .accepted { answer(number, .response(entry.tag, nil)) }
         case .answered(let receipts):
-            // A member that was asked for by name is worth waiting for.
-            if !entry.isAddressed, !entry.isAnswered {
-                answer(number, .response(entry.tag, PublishReceipt(receipts)))
-            }
+            guard entry.isAnswered || maySkipSilentMembers(receipts, of: entry) else { break }
+            report(receipts, of: number)
         case .finished(let receipts):
-            let failed: [Publication.Receipt] = receipts.filter {
-                $0.outcome == .failed || $0.outcome == .noSubscriber && entry.isAddressed
-            }
-            if !entry.isAnswered {
-                let body: PublishReceipt? =
-                    entry.confirmation == .accepted ? nil : PublishReceipt(receipts)
-                answer(number, .response(entry.tag, body))
-            } else if !failed.isEmpty {
-                client.link.send(
-                    .event(.undelivered, PublishReceipt(failed, request: entry.tag.id))
-                )
-            }
-            waitingBytes -= entries.removeValue(forKey: number)?.bytes ?? 0
+            report(receipts, of: number)
+            remove(number)
         }
         updatePause()
+    }
+
+    /// Whether to respond although some members are silent.
+    ///
+    /// A member that was asked for by name is worth waiting for, and so is what may be the only reader.
+    private func maySkipSilentMembers(_ receipts: [Publication.Receipt], of entry: Entry) -> Bool {
+        guard !entry.isAddressed else { return false }
+        guard !receipts.contains(where: { $0.outcome == .received }) else { return true }
+        let members: [NodeID: Bool] = readers.channel == entry.channel ? readers.members : [:]
+        return !receipts.contains {
+            $0.outcome == .pending && members[$0.node] ?? !entry.request.wantsReceipts
+        }
+    }
+
+    private func record(_ receipts: [Publication.Receipt], of entry: Entry) {
+        guard let session = entry.sent?.session else { return }
+        if readers.channel != entry.channel || readers.members.count > 2 * Limits.members {
+            readers = (entry.channel, [:])
+        }
+        for receipt in receipts {
+            switch receipt.outcome {
+            case .received, .noSubscriber:
+                readers.members[receipt.node] = receipt.outcome == .received
+            case .failed:
+                gaps.assumeIsolated {
+                    $0.noteLoss(at: receipt.node, in: session.id, on: entry.channel)
+                }
+            case .pending: break
+            }
+        }
+    }
+
+    /// Responds if that has not happened, and otherwise sends the outcomes that are new.
+    private func report(_ all: [Publication.Receipt], of number: Int) {
+        guard let entry = entries[number] else { return }
+        let isInResponse: Bool = !entry.isAnswered && entry.request.confirmation != .accepted
+        answer(number, .response(entry.tag, isInResponse ? PublishReceipt(all) : nil))
+        guard entry.request.publication.mode == .reliable else { return }
+        let receipts: [Publication.Receipt] = all.filter {
+            $0.outcome != .pending && !entry.decided.contains($0.node)
+        }
+        entries[number]?.decided += receipts.map(\.node)
+        record(receipts, of: entry)
+        guard !isInResponse else { return }
+        let isComplete: Bool = entry.request.wantsReceipts
+        let reported: [Publication.Receipt] = receipts.filter {
+            isComplete || $0.outcome == .failed || $0.outcome == .noSubscriber && entry.isAddressed
+        }
+        guard !reported.isEmpty else { return }
+        let event: PublishReceipt = PublishReceipt(reported, request: entry.tag.id)
+        client.link.send(.event(isComplete ? .receipt : .undelivered, event))
     }
 
     private func fail(_ number: Int, _ failure: ControlFailure) {
@@ -175,8 +223,16 @@ actor Publisher: LoopActor {
             client.link.send(.event(.undelivered, event))
         }
         answer(number, .failure(entry.tag, failure))
-        (waitingBytes, entries[number]) = (waitingBytes - entry.bytes, nil)
+        remove(number)
         updatePause()
+    }
+
+    private func remove(_ number: Int) {
+        guard let entry = entries.removeValue(forKey: number) else { return }
+        waitingBytes -= entry.bytes
+        if let session = entry.sent?.session {
+            sessions.leases.assumeIsolated { $0.release(session) }
+        }
     }
 
     private func answer(_ number: Int, _ output: ClientOutput) {

@@ -11,6 +11,10 @@ actor SubscriptionTable: LoopActor {
         let request: MessageRequest.Source
         var feed: MessageFeed
         var task: Task<Void, Never>?
+        /// Those whose messages it has had, until they go.
+        var senders: Set<ParticipantID> = []
+        /// Whether no message has followed its last `gap`.
+        var isInGap: Bool = false
         /// The messages that the client has not acknowledged, of earlier feeds and of this one.
         var unacknowledged: (earlier: Int, current: Int) = (0, 0)
 
@@ -27,13 +31,15 @@ actor SubscriptionTable: LoopActor {
     private let client: Client
     private let node: Node
     private let sessions: SessionService
+    private let gaps: GapService
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
     private var isClosed: Bool = false
 
     private var link: any ClientLink { client.link }
 
-    init(for client: Client, node: Node, sessions: SessionService) {
+    init(for client: Client, node: Node, sessions: SessionService, gaps: GapService) {
+        self.gaps = gaps
         (self.client, self.node, self.sessions, loop) = (client, node, sessions, node.loop)
     }
 
@@ -88,9 +94,12 @@ actor SubscriptionTable: LoopActor {
 
     private func open(_ source: MessageRequest.Source, tag: RequestTag) async {
         do {
-            let session: Session = try await sessions.joinForMessages(source.session)
+            let session: Session = try await sessions.acquire(source.session)
             let feed: MessageFeed = await session.feed(on: source.channel, mode: source.mode)
-            guard !isClosed else { return feed.close() }
+            guard !isClosed else {
+                feed.close()
+                return await sessions.leases.release(session)
+            }
             lastNumber += 1
             let entry: Entry = Entry(number: lastNumber, request: source, feed: feed)
             entries[entry.number] = entry
@@ -105,18 +114,19 @@ actor SubscriptionTable: LoopActor {
     private func serve(_ entry: Entry, in first: Session) async {
         var session: Session = first
         while true {
-            let follower: Task<GroupSessionError?, Never> = Task { [session] in
-                await self.follow(session, for: entry)
-            }
-            await push(entry)
-            if Task.isCancelled { return follower.cancel() }
+            let end: GroupSessionError? = await push(entry, in: session)
+            await sessions.leases.release(session)
+            if Task.isCancelled { return }
             let source: MessageRequest.Source = entry.request
-            guard await follower.value?.isInterruption == true,
+            guard end?.isInterruption == true,
                 (try? await sessions.find(source.session)) != nil,
-                let next = try? await sessions.joinForMessages(source.session)
+                let next = try? await sessions.acquire(source.session)
             else { break }
             let feed: MessageFeed = await next.feed(on: source.channel, mode: source.mode)
-            guard !Task.isCancelled else { return feed.close() }
+            guard !Task.isCancelled else {
+                feed.close()
+                return await sessions.leases.release(next)
+            }
             exchange(&entry.feed, with: feed).close()
             entry.unacknowledged = (entry.unacknowledged.earlier + entry.unacknowledged.current, 0)
             session = next
@@ -134,6 +144,27 @@ actor SubscriptionTable: LoopActor {
         link.send(.event(.ended, event))
     }
 
+    /// Pushes the messages and the gaps of one participation, and returns why that has ended.
+    private func push(_ entry: Entry, in session: Session) async -> GroupSessionError? {
+        let topic: GapService.Topic = GapService.Topic(session.id, entry.request.channel)
+        let listener: Int = await gaps.addListener(to: topic) { [number = entry.number] in
+            self.assumeIsolated { $0.announceLoss(in: number) }
+        }
+        let follower: Task<GroupSessionError?, Never> = Task { await follow(session, for: entry) }
+        // A publisher that has crashed cannot tell what it has not delivered.
+        let drops: Task<Void, Never> = Task {
+            for await id in await session.droppedParticipants()
+            where entry.senders.remove(id) != nil {
+                announceLoss(in: entry.number)
+            }
+        }
+        await push(entry)
+        drops.cancel()
+        await gaps.removeListener(listener)
+        if Task.isCancelled { follower.cancel() }
+        return await follower.value
+    }
+
     /// Announces the times that this node was out of touch, and returns why its participation ended.
     private func follow(_ session: Session, for entry: Entry) async -> GroupSessionError? {
         let feed: MessageFeed = entry.feed
@@ -145,16 +176,35 @@ actor SubscriptionTable: LoopActor {
         return nil
     }
 
+    /// The fast lane promises nothing, so a lost message is no gap there.
+    private func announceLoss(in number: Int) {
+        if let entry = entries[number], entry.request.mode == .reliable { announceGap(in: entry) }
+    }
+
     private func announceGap(in entry: Entry) {
+        guard !exchange(&entry.isInGap, with: true) else { return }
         link.send(.event(.gap, ["subscription": entry.number]))
     }
 
     private func push(_ entry: Entry) async {
         let feed: MessageFeed = entry.feed
         while await feed.wait() {
-            while !link.isDrained { await client.waitUntilDrained() }
-            let messages: [Message] = feed.take(bytes: Self.chunkBytes)
-            link.send(.messages(messages, subscription: entry.number))
+            while !link.isDrained, !Task.isCancelled { await client.waitUntilDrained() }
+            if Task.isCancelled { return }
+            let (messages, areAwaited): ([Message], Bool) = feed.take(bytes: Self.chunkBytes)
+            if !messages.isEmpty { entry.isInGap = false }
+            if entry.senders.count > 4 * Limits.members { entry.senders = [] }
+            var sender: ParticipantID?
+            for message in messages where exchange(&sender, with: message.from) != message.from {
+                entry.senders.insert(message.from)
+            }
+            link.send(
+                .messages(
+                    messages,
+                    subscription: entry.number,
+                    areAwaited: areAwaited && entry.request.acknowledges
+                )
+            )
             if entry.request.acknowledges {
                 entry.unacknowledged.current += messages.count
                 continue

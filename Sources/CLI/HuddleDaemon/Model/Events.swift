@@ -6,7 +6,7 @@ package enum EventKind: String, Sendable {
     case inviteUsed, inviteBurned
     case view, merged, conflict, settled
     case value, notice, sample
-    case message, undelivered, gap
+    case message, undelivered, receipt, gap
     case roomLeft, ended
 }
 

@@ -3,6 +3,12 @@ package import Huddle
 
 /// The response to `status`.
 package struct Status: Codable, Sendable {
+    package struct SlowSubscriber: Codable, Sendable {
+        package let name: String
+        package let fingerprint: String
+        package let channel: String
+    }
+
     package struct Process: Codable, Sendable {
         package let name: String
         package let fingerprint: String
@@ -98,6 +104,8 @@ package struct Status: Codable, Sendable {
     package var leftRoom: String?
     /// The files that wait for this user to accept or decline them.
     package var offers: Offers?
+    /// The members whose subscribers keep this node's messages waiting.
+    package var slowSubscribers: [SlowSubscriber]?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {

@@ -38,6 +38,13 @@ struct StatusService: Sendable {
         }
         let directory: MemberDirectory = await names.directory()
         let keyChanges: [KeyChange] = directory.keyChanges
+        let slow: [Status.SlowSubscriber] = await node.slowReaders.map {
+            Status.SlowSubscriber(
+                name: directory.name(of: $0.node),
+                fingerprint: $0.node.fingerprint,
+                channel: $0.channel
+            )
+        }
         return await Status(
             node: Status.Process(
                 name: node.configuration.displayName,
@@ -68,7 +75,8 @@ struct StatusService: Sendable {
             },
             admitsAnyKey: node.admitsAnyKey ? true : nil,
             leftRoom: rooms.leftRoom,
-            offers: files.waitingOffers()
+            offers: files.waitingOffers(),
+            slowSubscribers: slow.isEmpty ? nil : slow
         )
     }
 

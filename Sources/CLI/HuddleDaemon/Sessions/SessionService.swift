@@ -1,13 +1,10 @@
 import Huddle
-import MeshNet
 import MeshWire
 
 /// Finds, starts and joins the sessions that requests name.
-actor SessionService: LoopActor {
-    nonisolated let loop: EventLoop
-    private let node: Node
-
-    init(node: Node) { (self.node, loop) = (node, node.loop) }
+struct SessionService: Sendable {
+    let node: Node
+    let leases: SessionLeases
 
     /// Returns the session with this identifier, or else the first of this activity or standing name.
     func find(_ name: String) async throws -> Session {
@@ -29,19 +26,29 @@ actor SessionService: LoopActor {
     }
 
     func join(_ name: String) async throws -> Session {
+        await leases.settle()
         let session: Session = try await find(name)
+        await leases.keep(session.id)
         try await session.join()
         return session
     }
 
     /// Joins the session with this identifier or activity, or else the standing session of that name.
-    func joinForMessages(_ name: String) async throws -> Session {
+    ///
+    /// The caller ends its use with ``SessionLeases/release(_:)``.
+    func acquire(_ name: String) async throws -> Session {
         let room: Room = try await node.requireRoom()
-        let known: Session? = name == "room" ? room.shared : try? await find(name)
-        if let known, known.isJoined { return known }
-        guard name != "room" else { return try await room.standingSession(name) }
+        guard name != "room" else {
+            return room.shared.isJoined ? room.shared : try await room.standingSession(name)
+        }
+        if let known = try? await find(name), await leases.retain(known) { return known }
+        await leases.relieve()
+        await leases.settle()
+        let known: Session? = try? await find(name)
+        if let known, await leases.retain(known) { return known }
         let session: Session = if let known { known } else { try await room.standingSession(name) }
         try await session.join()
+        await leases.add(session)
         // A node admits a message only after its sender's join, so it then addresses this one too.
         let present: [ParticipantID] = await session.participants.filter(\.isPresent).map(
             \.participantID
