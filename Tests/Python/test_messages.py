@@ -184,22 +184,13 @@ def test_a_session_that_both_sides_of_a_partition_start(mesh, side):
         assert inbox.receive(60).text == "again"
 
 
-def test_both_ends_learn_of_a_partition_beyond_the_grace_period(mesh):
+def test_a_subscriber_counts_the_gap_when_its_publisher_crashes(mesh):
     ada, bob = mesh.start("ada", "bob")
-    with bob.subscribe("c") as inbox, bob.subscribe("c", session="s") as other:
-        ada.publish("c", "first", session="s")
-        mesh.partition(bob)
-        assert ada.publish("c", "waited for").missed == {"bob": "failed"}
-        mesh.wait_until(lambda: all(len(entry["participants"]) == 1 for entry in ada.status()["sessions"]))
-        for session in (None, "s"):
-            assert ada.publish("c", "not even sent", session=session).missed == {"bob": "failed"}
-        mesh.heal()
-        assert other.receive(60).text == "first"
-        for session, subscription in ((None, inbox), ("s", other)):
-            mesh.wait_until(lambda: ada.publish("c", "back", session=session).received)
-            assert subscription.receive(60).text == "back"
-            mesh.wait_until(
-                lambda: pytest.raises(huddle.Timeout, subscription.receive, 0) and subscription.gaps)
+    with bob.subscribe("c") as inbox:
+        ada.publish("c", "first")
+        assert inbox.receive(60).text == "first" and inbox.gaps == 0
+        ada.restart()
+        mesh.wait_until(lambda: pytest.raises(huddle.Timeout, inbox.receive, 0) and inbox.gaps, timeout=60)
 
 
 def test_a_number_is_no_payload(mesh):

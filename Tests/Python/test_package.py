@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -17,10 +18,10 @@ def readme_block(text):
     return next(block for block in blocks if text in block)
 
 
-def run_pytest(folder, source):
+def run_pytest(folder, source, *options):
     (folder / "test_it.py").write_text(source)
-    return subprocess.run([sys.executable, "-m", "pytest", "-p", "no:cacheprovider"], cwd=folder, text=True,
-                          capture_output=True, timeout=240)
+    return subprocess.run([sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *options], cwd=folder,
+                          text=True, capture_output=True, timeout=240)
 
 
 def is_alive(pid):
@@ -116,8 +117,62 @@ def test_the_readmes_program(mesh):
 
 
 def test_the_readmes_test(tmp_path):
-    result = run_pytest(tmp_path, readme_block("(mesh)"))
-    assert "1 passed" in result.stdout, result.stdout
+    result = run_pytest(tmp_path, readme_block("(mesh)"), "-W", "error")
+    assert result.returncode == 0 and "1 passed" in result.stdout, result.stdout
+
+
+def test_an_old_pytest_runs_its_other_tests(tmp_path):
+    (tmp_path / "old.py").write_text("import pytest\ndel pytest.StashKey\n")
+    result = run_pytest(tmp_path, "def test_a(): pass\ndef test_b(mesh): pass\n", "-p", "old")
+    assert "1 passed, 1 error" in result.stdout and "needs pytest 7" in result.stdout, result.stdout
+
+
+def test_names_nodes_and_members_are_interchangeable(mesh):
+    mesh.impair("delay 1ms")
+    ada, bob = mesh.start("ada", "bob")
+    ada.impair("delay 2ms", to=bob)
+    assert [rule.get("peer") for rule in ada.faults()] == [None, "bob"]
+    with bob.subscribe("c"):
+        assert ada.publish("c", "hello", to=[bob]).received == ["bob"]
+    mesh.partition("ada")
+    cy, = mesh.start("cy")
+    mesh.impair("", "ada", ada.members()[0])
+    cuts = [[rule["peer"] for rule in node.faults() if "conditions" not in rule] for node in mesh.nodes]
+    assert [len(peers) for peers in cuts] == [2, 1, 1]
+    assert [sum("conditions" in rule for rule in node.faults()) for node in mesh.nodes] == [0, 0, 1]
+
+
+def test_a_fault_that_would_do_nothing_is_refused(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    for groups in (), ([],), ("cy",), ([ada, bob],):
+        with pytest.raises(ValueError):
+            mesh.partition(*groups)
+    with pytest.raises(ValueError):
+        ada.cut([])
+    with pytest.warns(RuntimeWarning, match="no field 'colour'"):
+        ada.request("fault.list", colour="red")
+
+
+@pytest.mark.parametrize("fault", ["loss", "cut"])
+def test_faults_hold_during_a_restart(mesh, fault):
+    ada, bob = mesh.start("ada", "bob")
+    mesh.impair("loss 100%", ada) if fault == "loss" else mesh.partition(ada)
+    mesh.wait_until(lambda: not ada.members()[0].is_present)
+    ada.values.set("topic", "tea")
+    ada.restart()
+    assert not ada.members()[0].is_present and bob.values.get("topic", local=True) is None
+    mesh.impair("")
+    mesh.heal()
+    assert bob.values.get("topic").text == "tea"
+
+
+@pytest.mark.parametrize("step", ["settle", "close", "restart"])
+def test_a_crash_is_noticed(mesh, step):
+    ada, = mesh.start("ada")
+    os.kill(ada.status()["node"]["pid"], signal.SIGALRM)
+    mesh.wait_until(lambda: not ada.is_running)
+    with pytest.raises(huddle.HuddleError, match="ada has crashed with SIGALRM"):
+        getattr(ada if step == "restart" else mesh, step)()
 
 
 def test_the_version_is_the_programs(mesh):

@@ -3,105 +3,19 @@
 from __future__ import annotations
 
 import os
-import select
 import shutil
-import signal
-import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
-from .connection import Connection, Line
 from .errors import HuddleError, Timeout
-from .node import Node
+from .local_node import LocalNode
+from .node import Peer, Peers
 
-
-class LocalNode(Node):
-    """A client of a node that a `Cluster` runs; it stays usable across a restart."""
-
-    def __init__(self, name: str, home: Path, spawn: Callable[[Callable[[], None]], None],
-                 command: list[str]) -> None:
-        self.name, self.log = name, home / "node.log"
-        self.is_paused = False
-        folders = {f"XDG_{kind}_HOME": str(home / kind.lower()) for kind in ("DATA", "STATE", "CACHE")}
-        #: The variables with which a program of the test, or `huddle`, finds this node.
-        self.environment = {**os.environ, "HUDDLE_SOCKET": str(home / "node.sock"), "HUDDLE_NODE": name}
-        self._own_environment = {**self.environment, **folders, "HOME": str(home)}
-        self._spawn, self._command = spawn, command
-        #: The requests that have set its faults, and how many of them the process has seen.
-        self._faults: list[Line] = []
-        self._applied = 0
-        home.mkdir(0o700)
-
-    @property
-    def is_running(self) -> bool:
-        return hasattr(self, "_process") and self._process.poll() is None
-
-    def pause(self) -> None:
-        """Freezes the process, as a suspended laptop is."""
-        self._process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-        self.is_paused = True
-
-    def resume(self) -> None:
-        """Continues a paused process."""
-        self._process.send_signal(signal.SIGCONT)
-        self.is_paused = False
-        self._apply_faults()
-
-    def kill(self) -> None:
-        """Ends the process with SIGKILL; its files stay."""
-        if hasattr(self, "_process"):
-            self._process.kill()
-            self._process.wait()
-        if hasattr(self, "_connection"):
-            self.close()
-        self.is_paused = False
-
-    def restart(self) -> None:
-        """Kills the node if it runs, and starts it from its files, with the cluster's faults."""
-        self.kill()
-        self._start()
-        self._connection = Connection(self.path)
-        self._applied = 0
-        self._apply_faults()
-
-    def _launch(self, *options: str) -> None:
-        self._start(*options)
-        super().__init__(self.environment["HUDDLE_SOCKET"])
-        self.fingerprint: str = self.status()["node"]["fingerprint"]
-
-    def _start(self, *options: str) -> None:
-        def run() -> None:
-            with self.log.open("ab") as log:
-                self._process = subprocess.Popen(
-                    [*self._command, f"--name={self.name}", *options], env=self._own_environment,
-                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
-
-        self._spawn(run)
-        assert self._process.stdout
-        with self._process.stdout as output:
-            greeting = output.readline() if select.select([output], [], [], 60)[0] else b""
-        if not greeting or greeting.startswith(b'{"error"'):
-            self.kill()
-            log = self.log.read_text(errors="replace")
-            raise HuddleError("start", f"{self.name} did not start: {log[-1000:].strip()}")
-
-    def _add_fault(self, request: Line) -> None:
-        self._faults.append(request)
-        self._apply_faults()
-
-    def _apply_faults(self) -> None:
-        while self.is_running and not self.is_paused and self._applied < len(self._faults):
-            try:
-                self.request(**self._faults[self._applied])
-            except HuddleError:
-                del self._faults[self._applied]
-                raise
-            self._applied += 1
+__all__ = ["Cluster", "LocalNode"]
 
 
 class Cluster:
@@ -113,6 +27,9 @@ class Cluster:
             raise HuddleError("notInstalled", "cannot find the huddle program",
                               "install it, or set HUDDLE_PROGRAM to its path")
         self.nodes: list[LocalNode] = []
+        #: The faults that nodes get which start later.
+        self._conditions = ""
+        self._sides: list[list[LocalNode]] = []
         self._command = [os.path.abspath(found), "up", "--loopback", "--json", f"--parent={os.getpid()}"]
         # The path of a socket must be short.
         self._folder = Path(tempfile.mkdtemp(prefix="huddle-", dir="/tmp"))
@@ -121,14 +38,17 @@ class Cluster:
 
     def start(self, *names: str, policy: Literal["available", "majority"] = "available") -> list[LocalNode]:
         """Starts a node for each name, and waits until all are in the room; the first sets `policy`."""
+        cut_off = [node for side in self._sides for node in side]
         for name in names:
-            inviter = next((node for node in self.nodes if node.is_running and not node.is_paused), None)
+            live = [node for node in self.nodes if node.is_running and not node.is_paused]
+            inviter = next((node for node in live if node not in cut_off), live[0] if live else None)
             if self.nodes and not inviter:
                 raise HuddleError("notRunning", "no node is left to invite another", "restart one first")
             node = LocalNode(name, self._folder / str(len(self.nodes)),
                              lambda run: self._parent.submit(run).result(), self._command)
             self.nodes.append(node)
             node._launch(*(["--no-room"] if inviter else ["--room=test", f"--policy={policy}"]))
+            self._place(node, inviter)
             if inviter:
                 node.request("room.join", target=inviter.request("invite.open")["link"])
         started = self.nodes[len(self.nodes) - len(names):]
@@ -139,25 +59,33 @@ class Cluster:
         for node in self.nodes:
             if node.is_running and not node.is_paused and self._sees(node, started):
                 node.values.all()
+        for node in started if self._conditions else []:
+            node._impair(self._conditions)
         return started
 
-    def impair(self, conditions: str, *nodes: LocalNode) -> None:
-        """Applies conditions to the packets that these nodes, or all, send; "" removes them."""
-        for node in nodes or self.nodes:
-            node._add_fault({"op": "fault.set", "conditions": conditions})
+    def impair(self, conditions: str, *nodes: Peers) -> None:
+        """Applies conditions to the packets that these nodes send, or all and later ones; "" removes them."""
+        chosen = [node for group in nodes for node in self._find_all(group)]
+        for node in chosen or self.nodes:
+            node._impair(conditions)
+        if not nodes:
+            self._conditions = conditions
 
-    def partition(self, *groups: Iterable[LocalNode] | LocalNode) -> None:
+    def partition(self, *groups: Peers) -> None:
         """Cuts each group off from all other nodes."""
-        for group in groups:
-            inside = [group] if isinstance(group, LocalNode) else list(group)
+        sides = [self._find_all(group) for group in groups]
+        if all(set(side) == set(self.nodes) for side in sides):
+            raise ValueError("a partition needs nodes on both sides")
+        for side in sides:
+            self._sides.append(side)
             for node in self.nodes:
-                others = [other.fingerprint for other in self.nodes if (other in inside) != (node in inside)]
-                node._add_fault({"op": "fault.set", "cut": others})
+                node._cut_off([other for other in self.nodes if (other in side) != (node in side)])
 
     def heal(self, wait: bool = True) -> None:
         """Ends all partitions, and waits until the nodes that run share one view."""
+        self._sides = []
         for node in self.nodes:
-            node._add_fault({"op": "fault.clear", "cutsOnly": True})
+            node._heal()
         if wait:
             self.settle()
 
@@ -166,6 +94,7 @@ class Cluster:
         live = [node for node in self.nodes if node.is_running and not node.is_paused]
 
         def is_settled() -> bool:
+            self._check()
             views = {node.status()["room"].get("epoch") for node in live}
             return len(views) == 1 and None not in views and all(self._sees(node, live) for node in live)
 
@@ -182,17 +111,47 @@ class Cluster:
             time.sleep(0.02)
 
     def close(self) -> None:
-        """Kills all nodes, and deletes their files."""
+        """Kills all nodes, and deletes their files; raises `HuddleError` if a node has crashed."""
         for node in self.nodes:
             node.kill()
         self._parent.shutdown()
         shutil.rmtree(self._folder, ignore_errors=True)
+        self._check()
 
     def __enter__(self) -> Cluster:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _check(self) -> None:
+        for node in self.nodes:
+            node._check()
+
+    def _place(self, new: LocalNode, inviter: LocalNode | None) -> None:
+        """Puts a new node on its inviter's side of each partition, so that it bridges none."""
+        for side in self._sides:
+            if inviter in side:
+                side.append(new)
+            others = [node for node in self.nodes if (node in side) != (new in side)]
+            new._cut_off(others)
+            for node in others:
+                node._cut_off([new])
+
+    def _find_all(self, group: Peers) -> list[LocalNode]:
+        peers: Any = [group] if isinstance(group, str) or hasattr(group, "fingerprint") else group
+        nodes = [self._find(peer) for peer in peers]
+        if not nodes:
+            raise ValueError("a group of nodes is empty")
+        return nodes
+
+    def _find(self, peer: Peer) -> LocalNode:
+        key = peer if isinstance(peer, str) else peer.fingerprint
+        matches = [node for node in self.nodes if key in (node.name, node.fingerprint)]
+        if len(matches) != 1:
+            names = ", ".join(node.name for node in self.nodes) or "none"
+            raise ValueError(f"{key!r} is not exactly one of this cluster's nodes: {names}")
+        return matches[0]
 
     @staticmethod
     def _sees(node: LocalNode, others: list[LocalNode]) -> bool:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import os
+import select
 import socket
 import struct
 import time
-from collections import deque
+import weakref
 from collections.abc import Sequence
-from typing import Any
+from contextlib import suppress
+from typing import Any, NamedTuple
 
 from .errors import Disconnected, HuddleError, Timeout, from_response
 
@@ -32,16 +34,39 @@ def deadline_after(timeout: float | None) -> float | None:
     return None if timeout is None else time.monotonic() + timeout
 
 
+class Input(NamedTuple):
+    """What has been read; it is replaced as a whole, so that no interrupt finds it half changed."""
+
+    data: bytearray
+    #: The position of `data` in the stream, and of the next line in `data`.
+    base: int = 0
+    start: int = 0
+    #: The number of messages before that line.
+    messages: int = 0
+
+
 class Connection:
-    """Sends requests and reads lines, for one thread at a time."""
+    """Sends requests and reads lines, for one thread at a time; any thread may close it.
+
+    `KeyboardInterrupt` can come between any two bytecodes. Each step here is therefore either a single
+    operation or safe to repeat, and the next call continues where the last one was stopped.
+    """
+
+    EVENT_LIMIT = 4096
 
     def __init__(self, path: str) -> None:
-        #: The events that arrived before a response.
-        self.events: deque[Line] = deque(maxlen=4096)
+        #: The events that arrived before a response, by their positions in the stream.
+        self.events: dict[int, Line] = {}
+        #: The process that opened it.
+        self.owner = os.getpid()
         self._socket = socket.socket(socket.AF_UNIX)
-        self._input = bytearray()
-        self._header: Line | None = None
+        # A subscription that a program simply drops is no leak to warn about.
+        weakref.finalize(self, self._socket.close)
+        self._input = Input(bytearray())
+        #: The requests that are not written yet, each with the sizes of its parts that are.
+        self._output: dict[int, tuple[bytes, list[int]]] = {}
         self._last_id = 0
+        self._waiting_process: int | None = None
         try:
             self._socket.connect(path)
         except OSError as error:
@@ -54,76 +79,124 @@ class Connection:
             self.close()
             raise HuddleError("foreignSocket", f"the control socket {path} belongs to user {owner}",
                               "set XDG_RUNTIME_DIR to a folder of your own")
+        self._socket.setblocking(False)
+
+    @property
+    def is_closed(self) -> bool:
+        return self._socket.fileno() < 0
+
+    @property
+    def has_output(self) -> bool:
+        return bool(self._output)
+
+    @property
+    def message_count(self) -> int:
+        """The number of messages that `advance` has passed."""
+        return self._input.messages
 
     def close(self) -> None:
+        """Closes the socket, and wakes a thread that waits on it."""
+        # A shutdown would also end the copy that a forked process uses.
+        if self._waiting_process == os.getpid():
+            with suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
 
     def fileno(self) -> int:
         return self._socket.fileno()
 
-    def send(self, request: Line, payloads: Sequence[bytes] = (), deadline: float | None = None) -> None:
-        """Writes a request without waiting for its response."""
-        line = json.dumps({key: value for key, value in request.items() if value is not None})
-        try:
-            self._limit(deadline)
-            self._socket.sendall(b"".join((line.encode(), b"\n", *payloads)))
-        except (socket.timeout, BlockingIOError):
-            # What followed half a request would be misread.
-            self.close()
-            raise Timeout("timeOut", "the node did not take the request in time", "connect again") from None
-        except OSError:
-            raise self._closed() from None
-
-    def request(self, request: Line, payloads: Sequence[bytes] = (), timeout: float | None = None) -> Line:
+    def request(self, request: Line, payloads: Sequence[bytes] = (), deadline: float | None = None) -> Line:
         """Returns the response to a request, or raises its error."""
+        # An abandoned request is dropped if nothing of it was written, and completed otherwise.
+        self._output = {key: entry for key, entry in self._output.items() if entry[1]}
         self._last_id += 1
-        deadline = deadline_after(timeout)
-        self.send({**request, "id": self._last_id}, payloads, deadline)
+        self.enqueue(self._last_id, {**request, "id": self._last_id}, payloads)
+        self.flush(deadline)
         while True:
             line = self.receive(deadline)
-            if "event" in line:
-                self.events.append(line)
-            elif line.get("id", self._last_id) == self._last_id:
+            if "event" not in line and line.get("id", self._last_id) == self._last_id:
                 if "error" in line:
                     raise from_response(line["error"])
                 return line
 
+    def enqueue(self, key: int, request: Line, payloads: Sequence[bytes] = ()) -> None:
+        """Adds a request for `flush`, unless one with this key is waiting."""
+        line = json.dumps({name: value for name, value in request.items() if value is not None})
+        self._output.setdefault(key, (b"".join((line.encode(), b"\n", *payloads)), []))
+
+    def flush(self, deadline: float | None) -> None:
+        """Writes the waiting requests."""
+        for key, (data, sizes) in list(self._output.items()):
+            while (written := sum(sizes)) < len(data):
+                try:
+                    # No bytecode runs between the system call and the record of its result.
+                    sizes.extend(map(self._socket.send, [memoryview(data)[written:]]))
+                except BlockingIOError:
+                    self._wait(select.POLLOUT, deadline, "the node did not take the request in time")
+                except OSError:
+                    raise self._closed() from None
+            del self._output[key]
+
     def receive(self, deadline: float | None) -> Line:
-        """Waits for the next line."""
-        while (line := self.buffered()) is None:
-            try:
-                self._limit(deadline)
-                chunk = self._socket.recv(1 << 16)
-            except (socket.timeout, BlockingIOError):
-                raise Timeout("timeOut", "nothing arrived from the node in time") from None
-            except OSError:
-                chunk = b""
-            if not chunk:
+        """Waits for the next line and passes it; an event is also kept in `events`."""
+        line, rest = self.peek(deadline)
+        if "event" in line:
+            self.events[rest.base + rest.start] = line
+            if len(self.events) > self.EVENT_LIMIT:
+                del self.events[next(iter(self.events))]
+        self.advance(rest)
+        return line
+
+    def peek(self, deadline: float | None) -> tuple[Line, Input]:
+        """Waits for the next line, and returns it with the input that follows."""
+        while (found := self.buffered()) is None:
+            data, base, start, messages = self._input
+            if start:
+                self._input = Input(data[start:], base + start, 0, messages)
+            self._wait(select.POLLIN, deadline, "nothing arrived from the node in time")
+            data = self._input.data
+            size = len(data)
+            with suppress(OSError):
+                # No bytecode runs between the system call and the record of its result.
+                any(map(data.extend, map(self._socket.recv, [1 << 16])))
+            if len(data) == size:
                 raise self._closed()
-            self._input += chunk
-        return line
+        return found
 
-    def buffered(self) -> Line | None:
-        """Returns the next line if all of it has been read; a message has its bytes in `payload`."""
-        line = self._header
-        if line is None:
-            end = self._input.find(b"\n")
-            if end < 0:
-                return None
-            line = dict(json.loads(self._input[:end].decode()))
-            del self._input[:end + 1]
-        if line.get("event") == "message":
-            length = line["length"]
-            self._header = line if len(self._input) <= length else None
-            if self._header:
-                return None
-            line["payload"] = bytes(self._input[:length])
-            del self._input[:length + 1]
-        return line
+    def buffered(self) -> tuple[Line, Input] | None:
+        """As `peek`, if all of the line has been read; a message has its bytes in `payload`."""
+        data, base, start, messages = self._input
+        end = data.find(b"\n", start) + 1
+        if not end:
+            return None
+        line = json.loads(data[start:end].decode())
+        if line.get("event") != "message":
+            return line, Input(data, base, end, messages)
+        after = end + line["length"]
+        if len(data) <= after:
+            return None
+        line["payload"] = bytes(data[end:after])
+        return line, Input(data, base, after + 1, messages + 1)
 
-    def _limit(self, deadline: float | None) -> None:
-        if deadline is not None or self._socket.gettimeout() is not None:
-            self._socket.settimeout(None if deadline is None else max(deadline - time.monotonic(), 0))
+    def advance(self, rest: Input) -> None:
+        """Passes the line that was returned with `rest`; it does nothing the second time."""
+        if rest.base + rest.start > self._input.base + self._input.start:
+            self._input = rest
+
+    def _wait(self, event: int, deadline: float | None, complaint: str) -> None:
+        poll = select.poll()
+        try:
+            self._waiting_process = os.getpid()
+            poll.register(self._socket, event)
+            # The longest wait that `poll` takes is 24 days.
+            seconds = -1 if deadline is None else min(max(deadline - time.monotonic(), 0), 2e6)
+            is_ready = poll.poll(seconds * 1000)
+        except (OSError, ValueError):
+            raise self._closed() from None
+        finally:
+            self._waiting_process = None
+        if not is_ready:
+            raise Timeout("timeOut", complaint)
 
     def _closed(self) -> Disconnected:
         return Disconnected("closed", "the connection to the node is closed", "check that the node runs")

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import os
+import sys
+import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-from .connection import Connection, Line, deadline_after
-from .errors import Disconnected, from_response
+from .connection import Connection, Input, Line, deadline_after
+from .errors import Disconnected, Timeout, from_response
 
 Lane = Literal["reliable", "fast"]
+#: The seconds for which closing waits for a stopped node to take the last confirmation.
+CLOSE_TIMEOUT = 5
 
 
 class Sender(NamedTuple):
@@ -50,17 +55,22 @@ class Receipt:
 class Subscription:
     """The messages of one channel, from the moment of its creation; senders wait for a slow reader.
 
-    A message counts as processed when the program asks for a later one or closes the subscription.
+    A message counts as processed when the program asks for a later one, or closes the subscription other
+    than because of an exception.
     """
 
     def __init__(self, path: str, channel: str, session: str | None, lane: Lane, timeout: float) -> None:
         self._connection = Connection(path)
-        self._unconfirmed = 0
-        #: How often the node has been out of reach for so long that messages may be missing.
+        #: The message that the program is working on: the input after it, and whether its sender waits.
+        self._current: tuple[Input, bool] | None = None
+        #: The process and thread that asked for it, and the exception that they were handling then.
+        self._reader = (os.getpid(), threading.current_thread(), sys.exc_info()[1])
+        self._confirmed = 0
+        #: How often the subscription has been told that messages may be missing.
         self.gaps = 0
         request = {"op": "messages.subscribe", "channel": channel, "session": session, "lane": lane}
         try:
-            response = self._connection.request({**request, "acknowledge": True}, timeout=timeout)
+            response = self._connection.request({**request, "acknowledge": True}, (), deadline_after(timeout))
         except BaseException:
             self._connection.close()
             raise
@@ -69,22 +79,45 @@ class Subscription:
     def receive(self, timeout: float | None = None) -> Message:
         """Returns the next message, or raises `Timeout`; the end of the session raises `HuddleError`."""
         deadline = deadline_after(timeout)
-        while (line := self._next(deadline)).get("event") == "gap":
+        self._reader = (os.getpid(), threading.current_thread(), sys.exc_info()[1])
+        if self._connection.is_closed:
+            raise Disconnected("closed", "the subscription is closed")
+        self._finish_current(deadline)
+        while True:
+            found = self._connection.buffered()
+            if found is None or self._connection.has_output:
+                self._confirm(deadline)
+            line, rest = found or self._connection.peek(deadline)
+            if line.get("event") != "gap":
+                break
             self.gaps += 1
+            self._connection.advance(rest)
         if "error" in line:
+            self._confirm(deadline)
             self._connection.close()
             raise from_response(line["error"])
-        self._unconfirmed += 1
-        return Message(line["payload"], Sender(line["from"], line["fingerprint"]))
+        message = Message(line["payload"], Sender(line["from"], line["fingerprint"]))
+        self._current = (rest, "isAwaited" in line)
+        return message
 
     def fileno(self) -> int:
         """The descriptor for `select`; call `receive(timeout=0)` until it raises before you wait on it."""
         return self._connection.fileno()
 
     def close(self) -> None:
-        """Ends the subscription, and gives up the messages that it has not returned."""
-        self._confirm()
-        self._connection.close()
+        """Ends the subscription, and gives up the messages that it has not returned.
+
+        Another thread may call it, which makes `receive` raise `Disconnected`.
+        """
+        process, thread, handled = self._reader
+        try:
+            if process == os.getpid() and (thread is threading.current_thread() or not thread.is_alive()):
+                deadline = deadline_after(CLOSE_TIMEOUT)
+                if sys.exc_info()[1] in (None, handled):
+                    self._finish_current(deadline)
+                self._confirm(deadline)
+        finally:
+            self._connection.close()
 
     def __iter__(self) -> Iterator[Message]:
         while True:
@@ -93,21 +126,24 @@ class Subscription:
     def __enter__(self) -> Subscription:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        # The message that caused an exception was not processed.
-        if kind and issubclass(kind, Exception):
-            self._unconfirmed = max(self._unconfirmed - 1, 0)
+    def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _next(self, deadline: float | None) -> Line:
-        line = self._connection.buffered()
-        if line is None:
-            self._confirm()
-        return line or self._connection.receive(deadline)
+    def _finish_current(self, deadline: float | None) -> None:
+        if self._current:
+            rest, is_awaited = self._current
+            self._connection.advance(rest)
+            # The next job may take long, or end the program.
+            if is_awaited:
+                self._confirm(deadline)
+            self._current = None
 
-    def _confirm(self) -> None:
-        count, self._unconfirmed = self._unconfirmed, 0
-        if count:
-            # What the node sent before it closed can still be read.
-            with suppress(Disconnected):
-                self._connection.send({"op": "messages.ack", "subscription": self._number, "count": count})
+    def _confirm(self, deadline: float | None) -> None:
+        total = self._connection.message_count
+        if total > self._confirmed:
+            request = {"op": "messages.ack", "subscription": self._number, "count": total - self._confirmed}
+            self._connection.enqueue(total, request)
+            self._confirmed = total
+        # What the node sent before it closed can still be read, and the next call writes the rest.
+        with suppress(Disconnected, Timeout):
+            self._connection.flush(deadline)

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Iterable
+import time
+import warnings
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import Any, Literal, NamedTuple, Union
+from typing import Any, Literal, NamedTuple, Protocol, TypeVar, Union
 
 from .connection import Connection, Line, default_path, deadline_after
 from .errors import HuddleError, NotDelivered, Timeout
-from .messages import Lane, Receipt, Sender, Subscription
+from .messages import Lane, Receipt, Subscription
 from .values import Values
 
 MESSAGE_LIMIT = (16 << 20) - 17
@@ -26,20 +28,28 @@ class Member(NamedTuple):
     is_leader: bool
 
 
-Peer = Union[str, Sender, Member]
+class Identified(Protocol):
+    """A `Sender`, a `Member`, or a node of a cluster."""
+
+    @property
+    def fingerprint(self) -> str: ...
+
+
+Peer = Union[str, Identified]
 Peers = Union[Peer, Iterable[Peer]]
 Confirmation = Literal["accepted", "delivered", "processed"]
+Result = TypeVar("Result")
 
 
 def _names(peers: Peers | None) -> list[str] | None:
     if peers is None:
         return None
-    listed = [peers] if isinstance(peers, (str, Sender, Member)) else peers
+    listed: Any = [peers] if isinstance(peers, str) or hasattr(peers, "fingerprint") else peers
     return [peer if isinstance(peer, str) else peer.fingerprint for peer in listed]
 
 
 class Node:
-    """A connection to a node; threads may share it, and their requests take turns."""
+    """A connection to a node; threads may share it and take turns, and a forked process gets its own."""
 
     def __init__(self, path: str | os.PathLike[str] | None = None, timeout: float = 30) -> None:
         self.path = os.fspath(path) if path else default_path()
@@ -47,13 +57,12 @@ class Node:
         self.timeout = timeout
         #: The values of the room.
         self.values = Values(self.request, self.path, None)
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._connection = Connection(self.path)
 
     def request(self, op: str, **fields: Any) -> Line:
         """Performs any operation of the control socket, and returns its response."""
-        with self._lock:
-            return self._connection.request({"op": op, **fields}, timeout=self.timeout)
+        return self._ask({"op": op, **fields}, (), self.timeout)
 
     def status(self) -> Line:
         """Returns what `huddle status --json` prints."""
@@ -91,8 +100,7 @@ class Node:
                               f"{MESSAGE_LIMIT} bytes", "use several calls")
         request = {"op": "messages.publish", "channel": channel, "length": lengths, "to": _names(to),
                    "session": session, "lane": lane, "confirm": confirm}
-        with self._lock:
-            receipt = Receipt.parse(self._connection.request(request, data, timeout))
+        receipt = Receipt.parse(self._ask(request, data, timeout))
         if to is not None and receipt.missed:
             missed = ", ".join(f"{name} ({outcome})" for name, outcome in receipt.missed.items())
             raise NotDelivered("notDelivered", f"not delivered to {missed}",
@@ -101,12 +109,16 @@ class Node:
 
     def undelivered(self) -> list[Receipt]:
         """Returns the newest 4,096 failures since the last call, of messages whose `publish` had returned."""
-        with self._lock, suppress(Timeout):
-            while True:
-                self._connection.events.append(self._connection.receive(deadline_after(0)))
-        with self._lock:
-            events = [self._connection.events.popleft() for _ in range(len(self._connection.events))]
-        return [Receipt.parse(event) for event in events if event.get("event") == "undelivered"]
+        def drain(connection: Connection) -> list[Receipt]:
+            with suppress(Timeout):
+                while True:
+                    connection.receive(deadline_after(0))
+            events = connection.events.values()
+            receipts = [Receipt.parse(event) for event in events if event["event"] == "undelivered"]
+            connection.events = {}
+            return receipts
+
+        return self._take_turn(drain, deadline_after(self.timeout))
 
     def impair(self, conditions: str, *, to: Peers | None = None,
                direction: Literal["out", "in", "both"] = "out", seconds: float | None = None) -> None:
@@ -116,7 +128,10 @@ class Node:
 
     def cut(self, peers: Peers, *, seconds: float | None = None) -> None:
         """Drops all packets between this node and some members."""
-        self.request("fault.set", cut=_names(peers), duration=None if seconds is None else f"{seconds:f}s")
+        names = _names(peers)
+        if not names:
+            raise ValueError("there is no member to cut off")
+        self.request("fault.set", cut=names, duration=None if seconds is None else f"{seconds:f}s")
 
     def faults(self) -> list[Line]:
         """Returns the fault rules in force, with what each has done."""
@@ -135,6 +150,30 @@ class Node:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _ask(self, request: Line, payloads: Sequence[bytes], timeout: float | None) -> Line:
+        deadline = deadline_after(timeout)
+        response = self._take_turn(lambda link: link.request(request, payloads, deadline), deadline)
+        for warning in response.get("warnings", []):
+            warnings.warn(warning, RuntimeWarning, stacklevel=3)
+        return response
+
+    def _take_turn(self, use: Callable[[Connection], Result], deadline: float | None) -> Result:
+        # Two processes on one socket would take each other's responses.
+        if self._connection.owner != os.getpid() and not self._connection.is_closed:
+            self._lock = threading.RLock()
+            self._connection = Connection(self.path)
+        try:
+            seconds = -1 if deadline is None else min(max(deadline - time.monotonic(), 0), 2e6)
+            if not self._lock.acquire(timeout=seconds):
+                raise Timeout("timeOut", "another thread has used the connection for the whole time",
+                              "give each thread that waits a connection of its own")
+            return use(self._connection)
+        finally:
+            # An interrupt may have come before the lock was taken, or before an earlier release.
+            with suppress(RuntimeError):
+                while True:
+                    self._lock.release()
 
 
 def connect(path: str | os.PathLike[str] | None = None, timeout: float = 30) -> Node:

@@ -9,12 +9,16 @@ import pytest
 
 from .cluster import Cluster
 
-CLUSTER = pytest.StashKey[Cluster]()
+# Every pytest run loads this module, so one that is too old must get as far as the fixture.
+CLUSTER = pytest.StashKey[Cluster]() if hasattr(pytest, "StashKey") else None
 
 
 @pytest.fixture
 def mesh(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """An empty cluster of real Huddle nodes on loopback; `mesh.start("ada", "bob")` adds two."""
+    if CLUSTER is None:
+        pytest.fail(f"the mesh fixture needs pytest 7 or later, and this is {pytest.__version__}; "
+                    "run 'pip install --upgrade pytest'", pytrace=False)
     with Cluster() as cluster:
         request.node.stash[CLUSTER] = cluster
         yield cluster
@@ -24,7 +28,7 @@ def mesh(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     """Attaches the nodes' logs to a failure."""
     report = (yield).get_result()
-    cluster = item.stash.get(CLUSTER, None)
+    cluster = None if CLUSTER is None else item.stash.get(CLUSTER, None)
     for node in cluster.nodes if cluster and report.failed else []:
         if node.log.exists():
             report.sections.append((f"huddle node {node.name}", node.log.read_text(errors="replace")))

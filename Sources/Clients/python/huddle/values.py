@@ -32,12 +32,14 @@ class Watch:
     def __init__(self, path: str, session: str | None, key: str | None) -> None:
         self._connection = Connection(path)
         self._connection.request({"op": "subscribe", "topic": "values", "session": session, "key": key},
-                                 timeout=30)
+                                 deadline=deadline_after(30))
 
     def receive(self, timeout: float | None = None) -> tuple[str, Value | None]:
         """Returns the next key with its new value, which is `None` after a deletion."""
-        early = self._connection.events
-        line = early.popleft() if early else self._connection.receive(deadline_after(timeout))
+        events = self._connection.events
+        while not events:
+            self._connection.receive(deadline_after(timeout))
+        line = events.pop(next(iter(events)))
         if "error" in line:
             raise from_response(line["error"])
         return line["key"], None if line["value"] is None else _parse(line)
