@@ -366,6 +366,13 @@ let package = Package(
                 "CoinRush",
             ]
         ),
+        tests(
+            "DaemonTests",
+            [
+                "DaemonSimulator", "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto",
+                "MeshFaults",
+            ]
+        ),
         tests("ManualTests", ["Huddle", "GroupActivities", "HuddleSQLite", "HuddleTesting"]),
         tests(
             "HuddleMediaTests",

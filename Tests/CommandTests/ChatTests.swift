@@ -9,20 +9,6 @@ struct ChatTests {
         try home.shell("timeout 60 sh -c \"\(loop)\" || ! huddle status >&2")
     }
 
-    @Test("fails for a member that has been away for longer than the grace period")
-    func longAbsence() throws {
-        let (ada, ben): (Home, Home) = (try Home(), try Home())
-        defer { for home in [ada, ben] { home.remove() } }
-        let link: String = try ada.shell("huddle up --loopback --detach >&2; huddle invite --link")
-        try ben.shell("huddle up --loopback --detach --no-room --name ben")
-        try ben.shell("huddle join '\(link.dropLast())'; huddle chat </dev/null")
-        try ada.shell("huddle values list; huddle chat first; huddle fault set --cut ben")
-        try ada.shell("timeout 90 sh -c 'while huddle sessions | grep -q ben; do sleep .5; done'")
-        let outcome: Program.Outcome = try ada.run("chat", input: "second\n")
-        #expect(outcome.code == 4)
-        #expect(outcome.errors.contains("'second' did not reach ben"))
-    }
-
     @Test("tells a reader that fell behind why it was disconnected")
     func slowReader() throws {
         let home: Home = try Home()

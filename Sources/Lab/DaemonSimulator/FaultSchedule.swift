@@ -21,6 +21,10 @@ final class FaultSchedule {
         (self.machines, self.network, self.ledger) = (machines, network, ledger)
         interval = ledger.pick([4, 10, 25]) ?? 10
         nextFault = ledger.now + ledger.seconds(1...interval)
+    }
+
+    /// Gives all links a short delay, and perhaps loss.
+    func impairLinks() {
         var conditions: LinkConditions = LinkConditions()
         conditions.delay = ledger.seconds(0.001...0.03)
         if let loss = ledger.pick([0, 0, 0.02, 0.1]), loss > 0 {

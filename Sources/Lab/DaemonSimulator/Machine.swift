@@ -157,6 +157,16 @@ final class Machine {
         return Dictionary(others.map { ($0.node, $0.isPresent) }) { $0 || $1 }
     }
 
+    /// The members that its node takes for present, but not for participants of a standing session.
+    func presentMembers(outside name: String) async -> [NodeID] {
+        var inside: [NodeID] = []
+        for session in await node?.room?.sessions ?? []
+        where await node?.activity(of: session.id) == "huddle.\(name)" {
+            inside = await session.participants.map(\.node)
+        }
+        return await members().filter { $0.value && !inside.contains($0.key) }.keys.sorted()
+    }
+
     private func endStay() {
         stay.take()?.end = ledger.now
         disturb(for: .zero)

@@ -16,6 +16,8 @@ final class MessageWorkload: Workload {
         var (isAnswered, isRefused): (Bool, Bool) = (false, false)
         /// The last word on each recipient, by fingerprint.
         var outcomes: [String: String] = [:]
+        /// The present members that its node did not know to be in the session, and that get no outcome.
+        var outsiders: [NodeID] = []
 
         init(
             of program: Program,
@@ -117,10 +119,16 @@ final class MessageWorkload: Workload {
         unanswered.removeAll { $0.isAnswered || !$0.program.isActive }
         for batch in unanswered where ledger.now - batch.time > Self.haltLimit {
             let publisher: Machine = batch.program.stay.machine
-            // A slow subscriber may halt a stream, and so may a distant one.
-            let hasListener: Bool = machines.contains {
-                $0 !== publisher && $0.stay != nil && $0.calmFrom <= batch.time
+            let calm: [Machine] = machines.filter { $0.stay != nil && $0.calmFrom <= batch.time }
+            let readers: [Subscriber] = subscribers.filter {
+                $0.topic == batch.topic && $0.program.stay.machine !== publisher
             }
+            // The stream may wait for its only reader, or for a slow one.
+            let hasListener: Bool =
+                readers.contains { reader in
+                    reader.isOpen && reader.openedAt ?? batch.time < batch.time
+                        && calm.contains { $0 === reader.program.stay.machine }
+                } || readers.isEmpty && calm.contains { $0 !== publisher }
             ledger.require(
                 batch.isAddressed || batch.topic.session != "room" || !hasListener
                     || publisher.calmFrom > batch.time || lastHang >= batch.time,
@@ -157,7 +165,8 @@ final class MessageWorkload: Workload {
                 )
                 let outcome: String? = batch.outcomes[machine.key.fingerprint]
                 ledger.require(
-                    !batch.program.isActive || outcome ?? "received" != "received",
+                    !batch.program.isActive || batch.outsiders.contains(machine.key)
+                        || outcome ?? "received" != "received",
                     .outcomes,
                     "\(miss), and its publisher was told \(outcome ?? "nothing")"
                 )
@@ -237,6 +246,7 @@ final class MessageWorkload: Workload {
             audience: target.map { [$0] } ?? known,
             isAddressed: target != nil
         )
+        if target == nil { batch.outsiders = await machine.presentMembers(outside: topic.session) }
         batchIndices += batch.range.map { _ in batches.count }
         batches.append(batch)
         unanswered.append(batch)

@@ -1,0 +1,90 @@
+import Foundation
+import Huddle
+import HuddleTesting
+import MeshWire
+
+/// The machines of one simulation, whose programs take a step every tenth of a virtual second.
+final class Cluster {
+    private static let tick: Duration = .milliseconds(100)
+
+    let simulation: Simulation
+    let ledger: Ledger
+    let machines: [Machine]
+    let faults: FaultSchedule
+    var workloads: [any Workload] = []
+
+    private init(
+        _ simulation: Simulation,
+        nodes: Int?,
+        below folder: URL,
+        trace: ((String) -> Void)?
+    ) {
+        let ledger: Ledger = Ledger(simulation, trace: trace)
+        (self.simulation, self.ledger) = (simulation, ledger)
+        machines = (0..<(nodes ?? ledger.pick([2, 3, 3, 3, 4]) ?? 3)).map {
+            Machine(index: $0, below: folder, in: simulation, ledger: ledger)
+        }
+        faults = FaultSchedule(machines, network: simulation.network, ledger: ledger)
+    }
+
+    /// Runs `body` in virtual time with a new cluster, and removes its folders afterwards.
+    static func with<Value: Sendable>(
+        seed: UInt64,
+        nodes: Int?,
+        trace: (@Sendable (String) -> Void)? = nil,
+        _ body: @escaping @Sendable (Cluster) async throws -> Value
+    ) async throws -> Value {
+        let folder: URL = FileManager.default.temporaryDirectory.appending(
+            path: "huddle-sim-\(UUID().uuidString)"
+        )
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let simulation: Simulation = Simulation(seed: seed)
+        return try await simulation.drive {
+            let cluster: Cluster = Cluster(simulation, nodes: nodes, below: folder, trace: trace)
+            let result: Result<Value, any Error>
+            do { result = .success(try await body(cluster)) } catch { result = .failure(error) }
+            for machine in cluster.machines { await machine.stop(isKilled: true) }
+            // The daemons' tasks end before their folders go.
+            try? await simulation.clock.sleep(for: .seconds(3))
+            return result
+        }.get()
+    }
+
+    /// Starts the daemons, and lets them into one room.
+    func formRoom(policy: PartitionPolicy = .available) async throws {
+        for machine in machines { try await machine.start() }
+        _ = try await machines[0].node?.createRoom(named: "simulation", policy: policy)
+        machines[0].didEnterRoom()
+        let hasFormed: Bool = try await run(for: .seconds(120)) {
+            machines.allSatisfy { faults.join($0) && $0.stay != nil }
+        }
+        ledger.require(hasFormed, .noSharedFate, "the room has not formed")
+    }
+
+    /// Takes steps until `isDone` or a violation, and returns whether it was done within `limit`.
+    ///
+    /// Only while it `isActive` do faults begin and workloads act.
+    @discardableResult
+    func run(
+        for limit: Duration,
+        isActive: Bool = false,
+        until isDone: () -> Bool = { false }
+    ) async throws -> Bool {
+        let end: Duration = ledger.now + limit
+        while ledger.violation == nil, ledger.now < end {
+            if isDone() { return true }
+            for machine in machines { await machine.readOutput() }
+            try await faults.step(addsFaults: isActive)
+            for workload in workloads {
+                workload.step()
+                for machine in machines
+                where isActive && machine.isResponsive && machine.stay != nil {
+                    await workload.act(on: machine)
+                }
+            }
+            for machine in machines { await machine.writeRequests() }
+            try await simulation.clock.sleep(for: Self.tick)
+        }
+        return false
+    }
+}

@@ -1,0 +1,167 @@
+import Foundation
+import Huddle
+import HuddleTesting
+import MeshCrypto
+import MeshFaults
+import Testing
+
+@testable import DaemonSimulator
+
+extension Cluster {
+    /// Runs `body` with the daemons of one room, on a perfect network.
+    fileprivate static func room(
+        of count: Int,
+        _ body: @escaping @Sendable (Cluster) async throws -> Void
+    ) async throws {
+        try await with(seed: 1, nodes: count) { cluster in
+            cluster.simulation.network.set(delay: .milliseconds(5))
+            try await cluster.formRoom()
+            try await cluster.run(for: .seconds(1))
+            try await body(cluster)
+            #expect(cluster.ledger.violation?.detail == nil)
+        }
+    }
+
+    fileprivate func program(on index: Int) throws -> Program {
+        try #require(machines[index].connect("test"))
+    }
+
+    @discardableResult
+    fileprivate func ask(
+        _ program: Program,
+        _ operation: String,
+        _ fields: KeyValuePairs<String, JSON?> = [:]
+    ) async throws -> JSON {
+        var answer: Program.Answer?
+        program.ask(operation, fields) { answer = $0 }
+        try await run(for: .seconds(60)) { answer != nil }
+        return try #require(answer).get()
+    }
+
+    fileprivate func isolate(_ index: Int?) {
+        simulation.network.partition(groups: [
+            machines.indices.filter { $0 == index }, machines.indices.filter { $0 != index },
+        ])
+    }
+}
+
+extension JSON {
+    /// The recipients of a receipt or an offer, as "name outcome".
+    fileprivate var outcomes: [String] {
+        (self["recipients"]?.elements ?? []).map {
+            "\($0["name"]?.text ?? "") \(($0["outcome"] ?? $0["state"])?.text ?? "")"
+        }.sorted()
+    }
+}
+
+@Suite("Daemons in virtual time")
+struct DaemonTests {
+    @Test("a seed gives the same run each time, and another seed another")
+    func determinism() async throws {
+        var traces: [UInt64] = []
+        for seed: UInt64 in [3, 3, 4] {
+            let report = try await DaemonRun(seed: seed, nodes: 2, duration: .seconds(10)).run()
+            #expect(report.violation?.detail == nil && report.checks > 20)
+            traces.append(report.trace)
+        }
+        #expect(traces[0] == traces[1] && traces[0] != traces[2])
+    }
+
+    @Test("both ends learn of a partition beyond the grace period", arguments: [0, 1])
+    func longPartition(isolated: Int) async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 1))
+            var (seen, undelivered): ([String], [String]) = ([], [])
+            subscriber.onEvent = { kind, _ in seen.append(kind) }
+            subscriber.onMessage = { seen.append(String(decoding: $0.payload, as: UTF8.self)) }
+            publisher.onEvent = { _, event in undelivered += event.outcomes }
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            try await cluster.ask(publisher, "chat.send", ["text": "first"])
+            cluster.isolate(isolated)
+            try await cluster.run(for: .seconds(36))
+
+            let chat = try await cluster.ask(publisher, "chat.send", ["text": "second"])
+            #expect(chat["missed"]?.elements?.contains("bob") == true)
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": "lost", "to": ["bob"], "confirm": "accepted"]
+            )
+            cluster.isolate(nil)
+            try await cluster.run(for: .seconds(10))
+            try await cluster.ask(publisher, "messages.publish", ["channel": "c", "text": "back"])
+            try await cluster.run(for: .seconds(1))
+            #expect(undelivered == ["bob failed"] && seen == ["gap", "back"])
+        }
+    }
+
+    @Test("the first chat line and the first file include a member that takes seconds to join")
+    func distantMember() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let slow = try LinkConditions(parsing: "delay 1200ms")
+            for index in 0...1 { cluster.simulation.network.set(slow, between: index, and: 2) }
+            try await cluster.run(for: .seconds(20))
+            let program = try cluster.program(on: 0)
+            let chat = try await cluster.ask(program, "chat.send", ["text": "first"])
+            #expect(chat == ["delivered": ["bob", "cy"], "missed": []])
+            let file = cluster.machines[0].folder.appending(path: "file")
+            try Data("tea".utf8).write(to: file)
+            let reply = try await cluster.ask(program, "files.send", ["path": .string(file.path)])
+            #expect(reply["file"]?.outcomes.map { $0.prefix(2) } == ["bo", "cy"])
+        }
+    }
+
+    @Test("a successor does not confirm what a hung subscriber has taken")
+    func replacedSubscriber() async throws {
+        try await Cluster.room(of: 2) { cluster in
+            let (hung, successor) = try (cluster.program(on: 1), cluster.program(on: 1))
+            try await cluster.ask(
+                hung,
+                "messages.subscribe",
+                ["channel": "c", "acknowledge": true]
+            )
+            var outcomes: [String] = []
+            try cluster.program(on: 0).ask(
+                "messages.publish",
+                ["channel": "c", "text": "job", "confirm": "processed"]
+            ) { outcomes = (try? $0.get())?.outcomes ?? [] }
+            try await cluster.run(for: .seconds(2))
+            try await cluster.ask(successor, "messages.subscribe", ["channel": "c"])
+            hung.close()
+            try await cluster.run(for: .seconds(2))
+            #expect(outcomes == ["bob noSubscriber"])
+        }
+    }
+
+    @Test("one-shot sessions make room for others, unless they have values or a subscriber")
+    func oneShotSessions() async throws {
+        try await Cluster.room(of: 2) { cluster in
+            let program = try cluster.program(on: 0)
+            try await cluster.ask(
+                program,
+                "messages.subscribe",
+                ["session": "read", "channel": "c"]
+            )
+            for number in 0..<20 {
+                let name: JSON = "s\(number)"
+                try await cluster.ask(
+                    program,
+                    "messages.publish",
+                    ["session": name, "channel": "c", "text": ""]
+                )
+                guard number == 0 else { continue }
+                try await cluster.ask(
+                    program,
+                    "values.set",
+                    ["session": name, "key": "k", "value": "v"]
+                )
+            }
+            let chat = try await cluster.ask(program, "chat.send", ["text": "still there"])
+            #expect(chat["delivered"] == ["bob"])
+            let value = try await cluster.ask(program, "values.get", ["session": "s0", "key": "k"])
+            #expect(value["value"] == "v")
+            let sessions = try await cluster.ask(program, "sessions")["sessions"]?.elements ?? []
+            #expect(sessions.contains { $0["activity"] == "huddle.read" })
+        }
+    }
+}
