@@ -82,7 +82,8 @@ def test_a_terminal_gets_no_control_characters(mesh):
 def test_an_endless_publish_warns_of_a_loss_at_once(mesh):
     ada, _ = mesh.start("ada", "bob")
     with subprocess.Popen([HUDDLE, "publish", "log", "--to", "bob"], env=ada.environment, bufsize=0,
-                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as command:
+                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                          stderr=subprocess.PIPE) as command:
         command.stdin.write(b"one\n")
         assert b"bob has no subscriber" in command.stderr.readline()
 

@@ -115,8 +115,9 @@ class LocalNode(Node):
             except Disconnected:
                 time.sleep(0.002)
                 continue
+            faults: list[Line] = [{"cut": self._cuts}, {"conditions": self._conditions}]
             with closing(connection):
-                for fault in {"cut": self._cuts}, {"conditions": self._conditions}:
+                for fault in faults:
                     connection.request({"op": "fault.set", **fault}, deadline=deadline_after(START_TIMEOUT))
             return
 
