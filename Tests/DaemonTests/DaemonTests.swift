@@ -11,11 +11,12 @@ extension Cluster {
     /// Runs `body` with the daemons of one room, on a perfect network.
     fileprivate static func room(
         of count: Int,
+        policy: PartitionPolicy = .available,
         _ body: @escaping @Sendable (Cluster) async throws -> Void
     ) async throws {
         try await with(seed: 1, nodes: count) { cluster in
             cluster.simulation.network.set(delay: .milliseconds(5))
-            try await cluster.formRoom()
+            try await cluster.formRoom(policy: policy)
             try await cluster.run(for: .seconds(1))
             try await body(cluster)
             #expect(cluster.ledger.violation?.detail == nil)
@@ -108,6 +109,21 @@ struct DaemonTests {
             try Data("tea".utf8).write(to: file)
             let reply = try await cluster.ask(program, "files.send", ["path": .string(file.path)])
             #expect(reply["file"]?.outcomes.map { $0.prefix(2) } == ["bo", "cy"])
+        }
+    }
+
+    @Test("a member that has left a majority room while cut off can join it again")
+    func returnWithKeptDatabase() async throws {
+        try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in
+            cluster.isolate(2)
+            try await cluster.run(for: .seconds(5))
+            let program = try cluster.program(on: 2)
+            #expect(try await cluster.ask(program, "room.leave")["keptDatabase"] != .none)
+            cluster.isolate(nil)
+            let invite = try await cluster.ask(cluster.program(on: 0), "invite.open")
+            try await cluster.ask(program, "room.join", ["target": invite["link"]])
+            try await cluster.ask(program, "values.set", ["key": "k", "value": "v"])
+            #expect(try await cluster.ask(program, "status")["room"]?["policy"] == "majority")
         }
     }
 

@@ -117,6 +117,8 @@ extension Node {
         var roster: Roster? = granted.roster
         if let known = record.roster { roster?.merge(known) }
         (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
+        // A record whose secrets were forgotten has no policy either; the stored state has it.
+        if record.secret.counter == 0 { record.policy = nil }
         record.secret = granted.secret
         do {
             if let room = try await resume(record) { return room }
