@@ -27,5 +27,9 @@ actor SharedChannels: LoopActor {
         }
     }
 
-    private func didEnd(_ channel: String) { open.remove(channel) }
+    /// A merge can end the shared session and start it again in one step.
+    private func didEnd(_ channel: String) async {
+        open.remove(channel)
+        if await node.room?.shared.activity != nil { await update() }
+    }
 }

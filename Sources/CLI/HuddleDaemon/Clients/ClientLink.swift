@@ -13,7 +13,7 @@ package enum ClientOutput: Sendable {
 
 /// The way from a daemon to one client: a socket, or a simulated program.
 ///
-/// It is called on the node's thread, and must not call the client back from there.
+/// It is called on the node's thread.
 package protocol ClientLink: Sendable {
     /// Whether the client has taken all output; ``Client/didDrain()`` reports a change to that.
     var isDrained: Bool { get }

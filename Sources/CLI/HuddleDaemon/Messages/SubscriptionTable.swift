@@ -94,8 +94,7 @@ actor SubscriptionTable: LoopActor {
 
     private func open(_ source: MessageRequest.Source, tag: RequestTag) async {
         do {
-            let session: Session = try await sessions.acquire(source.session)
-            let feed: MessageFeed = await session.feed(on: source.channel, mode: source.mode)
+            let (session, feed): (Session, MessageFeed) = try await attach(to: source)
             guard !isClosed else {
                 feed.close()
                 return await sessions.leases.release(session)
@@ -110,6 +109,12 @@ actor SubscriptionTable: LoopActor {
         }
     }
 
+    private func attach(to source: MessageRequest.Source) async throws -> (Session, MessageFeed) {
+        try await sessions.acquire(source.session) {
+            await $0.feed(on: source.channel, mode: source.mode)
+        }
+    }
+
     /// Pushes messages until the subscription ends; it goes on if a partition has only interrupted the session.
     private func serve(_ entry: Entry, in first: Session) async {
         var session: Session = first
@@ -120,9 +125,8 @@ actor SubscriptionTable: LoopActor {
             let source: MessageRequest.Source = entry.request
             guard end?.isInterruption == true,
                 (try? await sessions.find(source.session)) != nil,
-                let next = try? await sessions.acquire(source.session)
+                let (next, feed) = try? await attach(to: source)
             else { break }
-            let feed: MessageFeed = await next.feed(on: source.channel, mode: source.mode)
             guard !Task.isCancelled else {
                 feed.close()
                 return await sessions.leases.release(next)

@@ -35,18 +35,28 @@ struct SessionService: Sendable {
 
     /// Joins the session with this identifier or activity, or else the standing session of that name.
     ///
-    /// The caller ends its use with ``SessionLeases/release(_:)``.
-    func acquire(_ name: String) async throws -> Session {
+    /// The caller ends its use with ``SessionLeases/release(_:)``. `open` runs before the join where it
+    /// can, because others send as soon as they know of that.
+    func acquire<Reader>(
+        _ name: String,
+        open: (Session) async -> Reader
+    ) async throws -> (Session, Reader) {
         let room: Room = try await node.requireRoom()
         guard name != "room" else {
-            return room.shared.isJoined ? room.shared : try await room.standingSession(name)
+            let reader: Reader = await open(room.shared)
+            return (
+                room.shared.isJoined ? room.shared : try await room.standingSession(name), reader
+            )
         }
-        if let known = try? await find(name), await leases.retain(known) { return known }
+        if let known = try? await find(name), await leases.retain(known) {
+            return (known, await open(known))
+        }
         await leases.relieve()
         await leases.settle()
         let known: Session? = try? await find(name)
-        if let known, await leases.retain(known) { return known }
+        if let known, await leases.retain(known) { return (known, await open(known)) }
         let session: Session = if let known { known } else { try await room.standingSession(name) }
+        let reader: Reader = await open(session)
         try await session.join()
         await leases.add(session)
         // A node admits a message only after its sender's join, so it then addresses this one too.
@@ -59,7 +69,7 @@ struct SessionService: Sendable {
             to: .only(Set(present)),
             deadline: .seconds(2)
         )
-        return session
+        return (session, reader)
     }
 }
 
