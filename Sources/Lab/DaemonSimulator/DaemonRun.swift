@@ -49,9 +49,11 @@ package struct DaemonRun: Sendable {
         try await cluster.formRoom(
             policy: ledger.happens(0.2) ? .majority(survivor: nil) : .available
         )
-        if ledger.happens(0.25), let last = machines.last { cluster.faults.makeDistant(last) }
+        let hasDistantMember: Bool = ledger.happens(0.25)
+        if hasDistantMember, let last = machines.last { cluster.faults.makeDistant(last) }
         cluster.workloads = [
-            MessageWorkload(machines, ledger: ledger), ChatWorkload(machines, ledger: ledger),
+            MessageWorkload(machines, hasDistantMember: hasDistantMember, ledger: ledger),
+            ChatWorkload(machines, ledger: ledger),
             FileWorkload(machines, ledger: ledger), ValueWorkload(ledger: ledger),
         ]
         try await cluster.run(for: duration, isActive: true)
@@ -60,6 +62,7 @@ package struct DaemonRun: Sendable {
         }
         ledger.require(hasRecovered, .noSharedFate, "a member has not returned to the room")
         try await cluster.run(for: Self.recovery)
+        try await cluster.run(for: .seconds(240)) { cluster.workloads.allSatisfy(\.isSettled) }
         for workload in cluster.workloads { workload.askLastQuestions() }
         try await cluster.run(for: .seconds(1))
         for workload in cluster.workloads { workload.finish() }

@@ -16,13 +16,29 @@ final class FileWorkload: Workload {
     private let machines: [Machine]
     private var sent: [Sent] = []
     private var fileCount: Int = 0
+    /// The machines that a sender has listed as complete, for each offer's ID.
+    private var completed: [String: Set<Int>] = [:]
+    private var nextList: Duration = .zero
 
     init(_ machines: [Machine], ledger: Ledger) {
         (self.machines, self.ledger) = (machines, ledger)
     }
 
+    var isSettled: Bool {
+        sent.filter(\.origin.isCurrent).allSatisfy { entry in
+            entry.present.allSatisfy {
+                !$0.isCurrent || completed[entry.id]?.contains($0.machine.index) == true
+            }
+        }
+    }
+
+    func step() {
+        guard ledger.now >= nextList, !isSettled else { return }
+        nextList = ledger.now + ledger.seconds(1...10)
+        for machine in machines { list(on: machine, isFinal: false) }
+    }
+
     func act(on machine: Machine) async {
-        if ledger.happens(0.004) { list(on: machine, isFinal: false) }
         guard fileCount < 12, ledger.happens(0.003), let program = machine.connect("send") else {
             return
         }
@@ -79,6 +95,7 @@ final class FileWorkload: Workload {
             let state: String? = offer["recipients"]?.elements?.first {
                 $0["fingerprint"]?.text == machine.key.fingerprint
             }?["state"]?.text
+            if state == "complete" { completed[entry.id, default: []].insert(machine.index) }
             let copy: Data? = try? Data(contentsOf: machine.downloads.appending(path: entry.name))
             ledger.require(
                 state != "complete" && copy == nil || copy == entry.contents,

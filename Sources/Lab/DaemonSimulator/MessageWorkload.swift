@@ -54,11 +54,10 @@ final class MessageWorkload: Workload {
 
     private struct Topic: Equatable { let (session, channel): (String, String) }
 
-    /// How long a silent member may delay the response to the others.
-    private static let haltLimit: Duration = .seconds(10)
-
     private let ledger: Ledger
     private let machines: [Machine]
+    /// How long a silent member may delay the response to the others.
+    private let haltLimit: Duration
     private let topics: [Topic]
     private var publishers: [(program: Program, topic: Topic)] = []
     private var subscribers: [Subscriber] = []
@@ -74,7 +73,9 @@ final class MessageWorkload: Workload {
     private var oneShotsLeft: Int
     private var oneShot: Program?
 
-    init(_ machines: [Machine], ledger: Ledger) {
+    init(_ machines: [Machine], hasDistantMember: Bool, ledger: Ledger) {
+        // A distant member that is back is waited for, and needs many round trips to catch up.
+        haltLimit = .seconds(hasDistantMember ? 25 : 10)
         (self.machines, self.ledger) = (machines, ledger)
         topics = [
             Topic(session: "room", channel: "log"), Topic(session: "room", channel: "jobs"),
@@ -117,7 +118,7 @@ final class MessageWorkload: Workload {
         }
         successors.removeAll { $0.due <= ledger.now }
         unanswered.removeAll { $0.isAnswered || !$0.program.isActive }
-        for batch in unanswered where ledger.now - batch.time > Self.haltLimit {
+        for batch in unanswered where ledger.now - batch.time > haltLimit {
             let publisher: Machine = batch.program.stay.machine
             let calm: [Machine] = machines.filter { $0.stay != nil && $0.calmFrom <= batch.time }
             let readers: [Subscriber] = subscribers.filter {
@@ -133,7 +134,7 @@ final class MessageWorkload: Workload {
                 batch.isAddressed || batch.topic.session != "room" || !hasListener
                     || publisher.calmFrom > batch.time || lastHang >= batch.time,
                 .noSharedFate,
-                "\(describe(batch)) has waited for \(Self.haltLimit)"
+                "\(describe(batch)) has waited for \(haltLimit)"
             )
         }
     }

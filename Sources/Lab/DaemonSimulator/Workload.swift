@@ -4,6 +4,9 @@ import MeshWire
 
 /// One kind of use of the daemons, with the checks of what they answer.
 protocol Workload: AnyObject {
+    /// Whether nothing is under way that a slow link can delay for minutes.
+    var isSettled: Bool { get }
+
     /// May start something on a machine that is in the room; called at each step while faults occur.
     func act(on machine: Machine) async
     /// Called at each step of the whole run.
@@ -15,6 +18,8 @@ protocol Workload: AnyObject {
 }
 
 extension Workload {
+    var isSettled: Bool { true }
+
     func step() {}
     func askLastQuestions() {}
     func finish() {}
