@@ -11,11 +11,14 @@ import time
 import weakref
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from .errors import Disconnected, HuddleError, Timeout, from_response
 
 Line = dict[str, Any]
+#: What has been read, the position of that in the stream, the position of the next line in it, and the
+#: number of messages before that line. It is replaced as a whole, so no interrupt finds it half changed.
+Input = tuple[bytearray, int, int, int]
 START_HINT = "start one with 'huddle up --detach'"
 
 
@@ -32,17 +35,6 @@ def default_path() -> str:
 def deadline_after(timeout: float | None) -> float | None:
     """Converts seconds from now to a time on the monotonic clock."""
     return None if timeout is None else time.monotonic() + timeout
-
-
-class Input(NamedTuple):
-    """What has been read; it is replaced as a whole, so that no interrupt finds it half changed."""
-
-    data: bytearray
-    #: The position of `data` in the stream, and of the next line in `data`.
-    base: int = 0
-    start: int = 0
-    #: The number of messages before that line.
-    messages: int = 0
 
 
 class Connection:
@@ -62,7 +54,9 @@ class Connection:
         self._socket = socket.socket(socket.AF_UNIX)
         # A subscription that a program simply drops is no leak to warn about.
         weakref.finalize(self, self._socket.close)
-        self._input = Input(bytearray())
+        self._input: Input = (bytearray(), 0, 0, 0)
+        #: The last header of a message and its parsed form; most headers repeat it.
+        self._header: tuple[bytearray, Line] = (bytearray(), {})
         #: The requests that are not written yet, each with the sizes of its parts that are.
         self._output: dict[int, tuple[bytes, list[int]]] = {}
         self._last_id = 0
@@ -92,7 +86,7 @@ class Connection:
     @property
     def message_count(self) -> int:
         """The number of messages that `advance` has passed."""
-        return self._input.messages
+        return self._input[3]
 
     def close(self) -> None:
         """Closes the socket, and wakes a thread that waits on it."""
@@ -141,7 +135,7 @@ class Connection:
         """Waits for the next line and passes it; an event is also kept in `events`."""
         line, rest = self.peek(deadline)
         if "event" in line:
-            self.events[rest.base + rest.start] = line
+            self.events[rest[1] + rest[2]] = line
             if len(self.events) > self.EVENT_LIMIT:
                 del self.events[next(iter(self.events))]
         self.advance(rest)
@@ -152,9 +146,9 @@ class Connection:
         while (found := self.buffered()) is None:
             data, base, start, messages = self._input
             if start:
-                self._input = Input(data[start:], base + start, 0, messages)
+                self._input = (data[start:], base + start, 0, messages)
             self._wait(select.POLLIN, deadline, "nothing arrived from the node in time")
-            data = self._input.data
+            data = self._input[0]
             size = len(data)
             with suppress(OSError):
                 # No bytecode runs between the system call and the record of its result.
@@ -169,18 +163,20 @@ class Connection:
         end = data.find(b"\n", start) + 1
         if not end:
             return None
-        line = json.loads(data[start:end].decode())
-        if line.get("event") != "message":
-            return line, Input(data, base, end, messages)
+        text, (known, line) = data[start:end], self._header
+        if text != known:
+            line = json.loads(text.decode())
+            if line.get("event") != "message":
+                return line, (data, base, end, messages)
+            self._header = (text, line)
         after = end + line["length"]
         if len(data) <= after:
             return None
-        line["payload"] = bytes(data[end:after])
-        return line, Input(data, base, after + 1, messages + 1)
+        return {**line, "payload": bytes(data[end:after])}, (data, base, after + 1, messages + 1)
 
     def advance(self, rest: Input) -> None:
         """Passes the line that was returned with `rest`; it does nothing the second time."""
-        if rest.base + rest.start > self._input.base + self._input.start:
+        if rest[1] + rest[2] > self._input[1] + self._input[2]:
             self._input = rest
 
     def _wait(self, event: int, deadline: float | None, complaint: str) -> None:
