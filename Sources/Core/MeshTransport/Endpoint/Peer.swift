@@ -24,6 +24,8 @@ final class Peer {
     /// Whether the peer may still hold a connection that has ended here; its packets are ignored
     /// until it shows that it has started a new one too.
     var isGated: Bool = false { didSet { invalidateTimers() } }
+    /// When the gate first held back a packet; a new handshake does not change it.
+    var firstIgnored: Instant?
     /// Whether it has been silent for longer than the idle timeout.
     var isAway: Bool = false { didSet { invalidateTimers() } }
     /// This node's handshake with the peer, if one is under way.

@@ -155,7 +155,9 @@ final class PeerTable {
     private func passesGate(_ content: RawSpan, peer: Peer, now: Instant) -> Bool {
         guard let keys = peer.current else { return false }
         var reader = ByteReader(content)
-        var (isNew, continues): (Bool, Bool) = (false, now - keys.established > Self.gateTimeout)
+        // This node dials again while it waits, so the age of the keys alone might never reach the timeout.
+        let since: Instant = min(keys.established, peer.firstIgnored ?? now)
+        var (isNew, continues): (Bool, Bool) = (false, now - since > Self.gateTimeout)
         // The connection rejects a malformed frame once the gate is open.
         while reader.remaining > 0, let frame = try? Frame(reading: &reader) {
             switch frame {
@@ -167,6 +169,7 @@ final class PeerTable {
             default: continue
             }
         }
+        peer.firstIgnored = isNew ? nil : peer.firstIgnored ?? now
         if isNew {
             peer.isGated = false
             connect(peer, by: keys)
