@@ -127,6 +127,48 @@ struct DaemonTests {
         }
     }
 
+    @Test("a member that wakes from a long pause reconnects to one that has given it up meanwhile")
+    func wakingWithOldPackets() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 1), cluster.program(on: 2))
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            // It finds cy's last packets when it wakes, but not cy's CLOSE.
+            cluster.machines[1].pause(for: .seconds(40))
+            try await cluster.run(for: .seconds(5))
+            cluster.isolate(2)
+            try await cluster.run(for: .seconds(36))
+            cluster.isolate(nil)
+            try await cluster.run(for: .seconds(20))
+            let receipt = try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": "awake", "to": ["cy"]]
+            )
+            #expect(receipt.outcomes == ["cy received"])
+        }
+    }
+
+    @Test("a subscriber is warned if a participant cannot learn of its join")
+    func unannouncedSubscriber() async throws {
+        try await Cluster.room(of: 2) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 1), cluster.program(on: 0))
+            var events: [String] = []
+            subscriber.onEvent = { kind, _ in events.append(kind) }
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["session": "s", "channel": "c", "text": ""]
+            )
+            cluster.isolate(1)
+            try await cluster.ask(
+                subscriber,
+                "messages.subscribe",
+                ["session": "s", "channel": "c"]
+            )
+            #expect(events == ["gap"])
+        }
+    }
+
     @Test("a successor does not confirm what a hung subscriber has taken")
     func replacedSubscriber() async throws {
         try await Cluster.room(of: 2) { cluster in

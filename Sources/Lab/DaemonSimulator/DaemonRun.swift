@@ -64,6 +64,10 @@ package struct DaemonRun: Sendable {
         try await cluster.run(for: Self.recovery)
         try await cluster.run(for: .seconds(240)) { cluster.workloads.allSatisfy(\.isSettled) }
         for workload in cluster.workloads { workload.askLastQuestions() }
+        // A replay shows these.
+        for machine in machines {
+            for question in ["status", "peers"] { machine.connect("last")?.ask(question) }
+        }
         try await cluster.run(for: .seconds(1))
         for workload in cluster.workloads { workload.finish() }
         for machine in machines { machine.finish() }

@@ -49,7 +49,14 @@ final class FileWorkload: Workload {
             let contents: Data = Data(repeating: UInt8(fileCount), count: size)
             return (machine.folder.appending(path: "file\(fileCount)"), contents)
         }
-        guard files.allSatisfy({ (try? $0.contents.write(to: $0.url)) != nil }) else { return }
+        // An offer has the file's time, which would make each run of a seed differ.
+        let attributes: [FileAttributeKey: Any] = [
+            .modificationDate: Date(timeIntervalSince1970: 0)
+        ]
+        for (url, contents) in files {
+            guard (try? contents.write(to: url)) != nil else { return }
+            try? FileManager.default.setAttributes(attributes, ofItemAtPath: url.path)
+        }
         let paths: [JSON] = files.map { .string($0.url.path) }
         let present: [Stay] = await machine.presentStays(among: machines)
         program.ask("files.send", ["path": paths[0], "more": .array(Array(paths.dropFirst()))]) {

@@ -158,15 +158,19 @@ final class MessageWorkload: Workload {
                 // Nobody can tell of a node that died before any of its messages had arrived.
                 let isKnown: Bool =
                     origin.isCurrent || subscriber.senders.contains { $0 === origin }
+                // For a publisher, a subscription begins when it has learned of the subscriber's join.
+                let isEarly: Bool =
+                    batch.outsiders.contains(machine.key) && batch.time < openedAt + .seconds(10)
                 ledger.require(
-                    !batch.isAnswered || !isKnown || subscriber.isInGap
+                    !batch.isAnswered || !isKnown || isEarly || subscriber.isInGap
                         || subscriber.gapUntil ?? .zero >= batch.time,
                     .gaps,
                     miss
                 )
                 let outcome: String? = batch.outcomes[machine.key.fingerprint]
                 ledger.require(
-                    !batch.program.isActive || batch.outsiders.contains(machine.key)
+                    !batch.program.isActive
+                        || !batch.isAddressed && batch.outsiders.contains(machine.key)
                         || outcome ?? "received" != "received",
                     .outcomes,
                     "\(miss), and its publisher was told \(outcome ?? "nothing")"
@@ -247,7 +251,7 @@ final class MessageWorkload: Workload {
             audience: target.map { [$0] } ?? known,
             isAddressed: target != nil
         )
-        if target == nil { batch.outsiders = await machine.presentMembers(outside: topic.session) }
+        batch.outsiders = await machine.presentMembers(outside: topic.session)
         batchIndices += batch.range.map { _ in batches.count }
         batches.append(batch)
         unanswered.append(batch)

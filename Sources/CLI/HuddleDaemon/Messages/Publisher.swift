@@ -121,7 +121,7 @@ actor Publisher: LoopActor {
             _ = try await node.requireRoom()
             var keys: [NodeID]? = request.to.map { _ in [] }
             for name in request.to ?? [] { keys?.append(try await names.peer(name)) }
-            let (session, _): (Session, Void) = try await sessions.acquire(request.session) { _ in }
+            let session: Session = try await sessions.acquire(request.session) { _ in }.session
             known = known.filter(\.value.isJoined)
             known[request.session] = session
             send(request.publication, number: number, in: session, to: keys)

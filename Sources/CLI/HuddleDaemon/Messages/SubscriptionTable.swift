@@ -94,7 +94,8 @@ actor SubscriptionTable: LoopActor {
 
     private func open(_ source: MessageRequest.Source, tag: RequestTag) async {
         do {
-            let (session, feed): (Session, MessageFeed) = try await attach(to: source)
+            let use: SessionService.Use<MessageFeed> = try await attach(to: source)
+            let (session, feed): (Session, MessageFeed) = (use.session, use.reader)
             guard !isClosed else {
                 feed.close()
                 return await sessions.leases.release(session)
@@ -104,12 +105,15 @@ actor SubscriptionTable: LoopActor {
             entries[entry.number] = entry
             entry.task = Task { await self.serve(entry, in: session) }
             link.send(.response(tag, ["subscription": entry.number]))
+            if !use.isAnnounced { announceLoss(in: entry.number) }
         } catch {
             link.send(.failure(tag, ControlFailure(describing: error)))
         }
     }
 
-    private func attach(to source: MessageRequest.Source) async throws -> (Session, MessageFeed) {
+    private func attach(
+        to source: MessageRequest.Source
+    ) async throws -> SessionService.Use<MessageFeed> {
         try await sessions.acquire(source.session) {
             await $0.feed(on: source.channel, mode: source.mode)
         }
@@ -125,8 +129,9 @@ actor SubscriptionTable: LoopActor {
             let source: MessageRequest.Source = entry.request
             guard end?.isInterruption == true,
                 (try? await sessions.find(source.session)) != nil,
-                let (next, feed) = try? await attach(to: source)
+                let use = try? await attach(to: source)
             else { break }
+            let (next, feed): (Session, MessageFeed) = (use.session, use.reader)
             guard !Task.isCancelled else {
                 feed.close()
                 return await sessions.leases.release(next)

@@ -3,6 +3,18 @@ import MeshWire
 
 /// Finds, starts and joins the sessions that requests name.
 struct SessionService: Sendable {
+    /// A session that a client uses for messages, and what the client has opened in it.
+    struct Use<Reader> {
+        let session: Session
+        let reader: Reader
+        /// If `false`, a participant may leave this node out of its messages for a while.
+        let isAnnounced: Bool
+
+        init(_ session: Session, _ reader: Reader, isAnnounced: Bool = true) {
+            (self.session, self.reader, self.isAnnounced) = (session, reader, isAnnounced)
+        }
+    }
+
     let node: Node
     let leases: SessionLeases
 
@@ -40,36 +52,41 @@ struct SessionService: Sendable {
     func acquire<Reader>(
         _ name: String,
         open: (Session) async -> Reader
-    ) async throws -> (Session, Reader) {
+    ) async throws -> Use<Reader> {
         let room: Room = try await node.requireRoom()
         guard name != "room" else {
             let reader: Reader = await open(room.shared)
-            return (
-                room.shared.isJoined ? room.shared : try await room.standingSession(name), reader
+            return Use(
+                room.shared.isJoined ? room.shared : try await room.standingSession(name),
+                reader
             )
         }
         if let known = try? await find(name), await leases.retain(known) {
-            return (known, await open(known))
+            return Use(known, await open(known))
         }
         await leases.relieve()
         await leases.settle()
         let known: Session? = try? await find(name)
-        if let known, await leases.retain(known) { return (known, await open(known)) }
+        if let known, await leases.retain(known) { return Use(known, await open(known)) }
         let session: Session = if let known { known } else { try await room.standingSession(name) }
         let reader: Reader = await open(session)
         try await session.join()
         await leases.add(session)
+        return Use(session, reader, isAnnounced: await announceJoin(of: session))
+    }
+
+    /// Returns whether every participant has learned of this node's join within two seconds.
+    private func announceJoin(of session: Session) async -> Bool {
+        let participants: [Participant] = await session.participants
+        let present: [ParticipantID] = participants.filter(\.isPresent).map(\.participantID)
         // A node admits a message only after its sender's join, so it then addresses this one too.
-        let present: [ParticipantID] = await session.participants.filter(\.isPresent).map(
-            \.participantID
-        )
-        try? await session.send(
+        let greeting: Void? = try? await session.send(
             [],
             on: "huddle.hello",
             to: .only(Set(present)),
             deadline: .seconds(2)
         )
-        return (session, reader)
+        return greeting != nil && present.count == participants.count
     }
 }
 
