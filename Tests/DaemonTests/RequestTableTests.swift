@@ -14,7 +14,8 @@ struct RequestTableTests {
         "one that is nearly known is refused with a suggestion",
         arguments: [
             ("if_revision", "ifRevision"), ("IF-ABSENT", "ifAbsent"), ("ifRevison", "ifRevision"),
-            ("expcet", "expect"), ("sessions", "session"), ("encodeing", "encoding"),
+            ("expcet", "expect"), ("expected", "expect"), ("sessions", "session"),
+            ("encodeing", "encoding"),
         ]
     )
     func nearMiss(field: String, meant: String) {

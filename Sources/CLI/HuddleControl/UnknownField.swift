@@ -31,11 +31,13 @@ struct UnknownField {
             || Self.conditions.contains(where: resembles)
     }
 
-    /// Apart from case and separators, a name may have one slip from four letters on, and two from eight.
+    /// Apart from case and separators, a name may have another ending, one slip from four letters on, and two from eight.
     private func resembles(_ known: String) -> Bool {
         let given: [UInt8] = name.lowercased().utf8.filter { $0 != 0x5f && $0 != 0x2d }
         let wanted: [UInt8] = Array(known.lowercased().utf8)
-        return Self.isWithin(min(wanted.count / 4, 2), given[...], wanted[...])
+        let endings: [[UInt8]] = [Array("s".utf8), Array("ed".utf8), wanted.suffix(1)]
+        return endings.contains { given == wanted + $0 }
+            || Self.isWithin(min(wanted.count / 4, 2), given[...], wanted[...])
     }
 
     /// Whether so many insertions, deletions, substitutions or transpositions turn one word into the other.
