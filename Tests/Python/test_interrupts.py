@@ -5,6 +5,7 @@ import linecache
 import os
 import random
 import signal
+import socket
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -145,3 +146,23 @@ def test_forked_processes_read_their_own_keys(mesh):
         children.append(child)
     assert all(ada.values.get("a").text == "a" for _ in range(100))
     assert [os.waitpid(child, 0)[1] for child in children] == [0, 0, 0]
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
+def test_a_forked_process_neither_reads_nor_keeps_its_parents_subscription(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    inbox, (parent_end, child_end) = bob.subscribe("c"), socket.socketpair()
+    ada.publish("c", "one", "two")
+    inbox.receive(60)
+    if (child := os.fork()) == 0:
+        with suppress(BaseException):
+            parent_end.close()
+            with pytest.raises(huddle.HuddleError, match="parent process"):
+                inbox.receive(0)
+            os._exit(len(child_end.recv(1)))
+        os._exit(2)
+    with parent_end, child_end:
+        assert inbox.receive(60).text == "two"
+        inbox.close()
+        mesh.wait_until(lambda: ada.publish("c", "three").missed == {"bob": "noSubscriber"})
+    assert os.waitpid(child, 0)[1] == 0

@@ -149,6 +149,8 @@ def test_a_fault_that_would_do_nothing_is_refused(mesh):
             mesh.partition(*groups)
     with pytest.raises(ValueError):
         ada.cut([])
+    with pytest.raises(ValueError):
+        mesh.start("cy", policy="majority")
     with pytest.warns(RuntimeWarning, match="no field 'colour'"):
         ada.request("fault.list", colour="red")
 
@@ -166,12 +168,12 @@ def test_faults_hold_during_a_restart(mesh, fault):
     assert bob.values.get("topic").text == "tea"
 
 
-@pytest.mark.parametrize("step", ["settle", "close", "restart"])
-def test_a_crash_is_noticed(mesh, step):
+@pytest.mark.parametrize("step, cause", [("settle", "SIGKILL"), ("close", "SIGKILL"), ("restart", "SIGALRM")])
+def test_a_crash_is_noticed(mesh, step, cause):
     ada, = mesh.start("ada")
-    os.kill(ada.status()["node"]["pid"], signal.SIGALRM)
+    os.kill(ada.status()["node"]["pid"], signal.Signals[cause])
     mesh.wait_until(lambda: not ada.is_running)
-    with pytest.raises(huddle.HuddleError, match="ada has crashed with SIGALRM"):
+    with pytest.raises(huddle.HuddleError, match=f"ada has crashed with {cause}"):
         getattr(ada if step == "restart" else mesh, step)()
 
 

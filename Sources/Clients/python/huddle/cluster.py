@@ -27,6 +27,7 @@ class Cluster:
             raise HuddleError("notInstalled", "cannot find the huddle program",
                               "install it, or set HUDDLE_PROGRAM to its path")
         self.nodes: list[LocalNode] = []
+        self._policy = "available"
         #: The faults that nodes get which start later.
         self._conditions = ""
         self._sides: list[list[LocalNode]] = []
@@ -36,8 +37,12 @@ class Cluster:
         # A node ends with the thread that started it, so one thread starts them all.
         self._parent = ThreadPoolExecutor(1)
 
-    def start(self, *names: str, policy: Literal["available", "majority"] = "available") -> list[LocalNode]:
+    def start(self, *names: str, policy: Literal["available", "majority"] | None = None) -> list[LocalNode]:
         """Starts a node for each name, and waits until all are in the room; the first sets `policy`."""
+        if not self.nodes:
+            self._policy = policy or "available"
+        elif policy not in (None, self._policy):
+            raise ValueError(f"the room has the policy {self._policy!r}, which its first node has set")
         cut_off = [node for side in self._sides for node in side]
         for name in names:
             live = [node for node in self.nodes if node.is_running and not node.is_paused]
@@ -47,7 +52,7 @@ class Cluster:
             node = LocalNode(name, self._folder / str(len(self.nodes)),
                              lambda run: self._parent.submit(run).result(), self._command)
             self.nodes.append(node)
-            node._launch(*(["--no-room"] if inviter else ["--room=test", f"--policy={policy}"]))
+            node._launch(*(["--no-room"] if inviter else ["--room=test", f"--policy={self._policy}"]))
             self._place(node, inviter)
             if inviter:
                 node.request("room.join", target=inviter.request("invite.open")["link"])
@@ -113,6 +118,7 @@ class Cluster:
     def close(self) -> None:
         """Kills all nodes, and deletes their files; raises `HuddleError` if a node has crashed."""
         for node in self.nodes:
+            node._look_for_crash()
             node.kill()
         self._parent.shutdown()
         shutil.rmtree(self._folder, ignore_errors=True)

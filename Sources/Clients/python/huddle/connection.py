@@ -49,8 +49,9 @@ class Connection:
     def __init__(self, path: str) -> None:
         #: The events that arrived before a response, by their positions in the stream.
         self.events: dict[int, Line] = {}
-        #: The process that opened it.
+        #: The process that uses it.
         self.owner = os.getpid()
+        self.is_closed = False
         self._socket = socket.socket(socket.AF_UNIX)
         # A subscription that a program simply drops is no leak to warn about.
         weakref.finalize(self, self._socket.close)
@@ -60,7 +61,6 @@ class Connection:
         #: The requests that are not written yet, each with the sizes of its parts that are.
         self._output: dict[int, tuple[bytes, list[int]]] = {}
         self._last_id = 0
-        self._waiting_process: int | None = None
         try:
             self._socket.connect(path)
         except OSError as error:
@@ -76,10 +76,6 @@ class Connection:
         self._socket.setblocking(False)
 
     @property
-    def is_closed(self) -> bool:
-        return self._socket.fileno() < 0
-
-    @property
     def has_output(self) -> bool:
         return bool(self._output)
 
@@ -89,12 +85,20 @@ class Connection:
         return self._input[3]
 
     def close(self) -> None:
-        """Closes the socket, and wakes a thread that waits on it."""
-        # A shutdown would also end the copy that a forked process uses.
-        if self._waiting_process == os.getpid():
+        """Ends the connection, even if a forked process has a copy, and wakes a thread that waits on it."""
+        self.is_closed = True
+        if self.owner == os.getpid():
             with suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
+
+    def claim(self, is_in_use: bool) -> None:
+        """Lets a forked process take the connection over, unless its parent has begun to read from it."""
+        if self.owner != os.getpid():
+            if is_in_use:
+                raise HuddleError("forked", "the parent process reads this subscription",
+                                  "subscribe again after the fork")
+            self.owner = os.getpid()
 
     def fileno(self) -> int:
         return self._socket.fileno()
@@ -182,17 +186,16 @@ class Connection:
     def _wait(self, event: int, deadline: float | None, complaint: str) -> None:
         poll = select.poll()
         try:
-            self._waiting_process = os.getpid()
             poll.register(self._socket, event)
             # The longest wait that `poll` takes is 24 days.
             seconds = -1 if deadline is None else min(max(deadline - time.monotonic(), 0), 2e6)
             is_ready = poll.poll(seconds * 1000)
         except (OSError, ValueError):
             raise self._closed() from None
-        finally:
-            self._waiting_process = None
         if not is_ready:
             raise Timeout("timeOut", complaint)
 
     def _closed(self) -> Disconnected:
+        if self.is_closed:
+            return Disconnected("closed", "this program has closed the connection")
         return Disconnected("closed", "the connection to the node is closed", "check that the node runs")

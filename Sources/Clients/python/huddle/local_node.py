@@ -16,8 +16,8 @@ from .errors import Disconnected, HuddleError
 from .node import Node
 
 START_TIMEOUT = 60
-#: The signals with which a test ends a process on purpose.
-DELIBERATE = (signal.SIGHUP, signal.SIGINT, signal.SIGKILL, signal.SIGTERM)
+#: The signals that ask a process to end.
+DELIBERATE = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 
 
 class LocalNode(Node):
@@ -59,7 +59,9 @@ class LocalNode(Node):
     def kill(self) -> None:
         """Ends the process with SIGKILL; its files stay."""
         if hasattr(self, "_process"):
-            self._look_for_crash()
+            # A test that kills or restarts a node may have sent the SIGKILL itself.
+            if self._process.poll() != -signal.SIGKILL:
+                self._look_for_crash()
             self._is_watched = False
             self._process.kill()
             self._process.wait()
@@ -153,7 +155,8 @@ class LocalNode(Node):
         code = self._process.poll() if self._is_watched else None
         if code and -code not in DELIBERATE and code - 128 not in DELIBERATE:
             cause = signal.Signals(-code).name if code < 0 else f"exit status {code}"
-            self._is_watched, self._crash = False, f"{self.name} has crashed with {cause}: {self._log_tail()}"
+            self._is_watched = False
+            self._crash = f"{self.name} has crashed with {cause}; its log ends with:\n{self._log_tail()}"
 
     def _log_tail(self) -> str:
         return self.log.read_text(errors="replace")[-1000:].strip()

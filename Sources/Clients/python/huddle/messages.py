@@ -63,8 +63,8 @@ class Subscription:
         self._connection = Connection(path)
         #: The message that the program is working on: the input after it, and whether its sender waits.
         self._current: tuple[Input, bool] | None = None
-        #: The process and thread that asked for it, and the exception that they were handling then.
-        self._reader = (os.getpid(), threading.current_thread(), sys.exc_info()[1])
+        #: The thread that asked for it, and the exception that it was handling then.
+        self._reader = (threading.current_thread(), sys.exc_info()[1])
         self._confirmed = 0
         #: How often the subscription has been told that messages may be missing.
         self.gaps = 0
@@ -79,7 +79,8 @@ class Subscription:
     def receive(self, timeout: float | None = None) -> Message:
         """Returns the next message, or raises `Timeout`; the end of the session raises `HuddleError`."""
         deadline = deadline_after(timeout)
-        self._reader = (os.getpid(), threading.current_thread(), sys.exc_info()[1])
+        self._connection.claim(is_in_use=bool(self._current or self._confirmed))
+        self._reader = (threading.current_thread(), sys.exc_info()[1])
         if self._connection.is_closed:
             raise Disconnected("closed", "the subscription is closed")
         self._finish_current(deadline)
@@ -109,9 +110,10 @@ class Subscription:
 
         Another thread may call it, which makes `receive` raise `Disconnected`.
         """
-        process, thread, handled = self._reader
+        thread, handled = self._reader
         try:
-            if process == os.getpid() and (thread is threading.current_thread() or not thread.is_alive()):
+            is_reader = thread is threading.current_thread() or not thread.is_alive()
+            if is_reader and self._connection.owner == os.getpid():
                 deadline = deadline_after(CLOSE_TIMEOUT)
                 if sys.exc_info()[1] in (None, handled):
                     self._finish_current(deadline)

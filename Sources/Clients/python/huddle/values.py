@@ -31,11 +31,14 @@ class Watch:
 
     def __init__(self, path: str, session: str | None, key: str | None) -> None:
         self._connection = Connection(path)
+        self._is_in_use = False
         self._connection.request({"op": "subscribe", "topic": "values", "session": session, "key": key},
                                  deadline=deadline_after(30))
 
     def receive(self, timeout: float | None = None) -> tuple[str, Value | None]:
         """Returns the next key with its new value, which is `None` after a deletion."""
+        self._connection.claim(self._is_in_use)
+        self._is_in_use = True
         events = self._connection.events
         while not events:
             self._connection.receive(deadline_after(timeout))
