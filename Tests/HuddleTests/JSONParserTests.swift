@@ -9,7 +9,7 @@ struct JSONParserTests {
     @Test("whatever it accepts of a damaged request, the decoder reads alike")
     func agreement() throws {
         let request = Array(
-            #"{"op": "a\n\ud83d\ude00é", "n":[10, -0.5e1,{"x":null}],"id":9007,"all":true }"#
+            #"{"op": "a\n\ud83d\ude00é", "n":[10, -21.5e1,{"x":null}],"id":9007,"all":true }"#
                 .utf8
         )
         let alphabet = Array(#"{}[]",: \\0-.eu"#.utf8) + [0, 0x0a, 0xc3]
