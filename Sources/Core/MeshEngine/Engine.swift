@@ -7,7 +7,7 @@ package import MeshWire
 
 /// One node's protocol: bytes, time and commands in; bytes, deadline and events out.
 ///
-/// The run loop, numbered alike here, in `Node+Drive.swift` and in `SimulatedNode.swift`:
+/// The run loop, numbered alike here and in `SimulatedNode.swift`:
 /// 1. wait for readiness, the deadline or a command;
 /// 2. read the clock once;
 /// 3. ``handle(_:now:)`` each input of the batch; ``finishInputs(now:)`` makes their events available at once;
