@@ -76,7 +76,7 @@ final class Cluster {
             for machine in machines { await machine.readOutput() }
             try await faults.step(addsFaults: isActive)
             for workload in workloads {
-                workload.step()
+                await workload.step()
                 for machine in machines
                 where isActive && machine.isResponsive && machine.stay != nil {
                     await workload.act(on: machine)

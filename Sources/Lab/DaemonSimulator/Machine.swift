@@ -158,13 +158,13 @@ final class Machine {
     }
 
     /// The members that its node takes for present, but not for participants of a standing session.
-    func presentMembers(outside name: String) async -> [NodeID] {
+    func presentMembers(outside name: String) async -> Set<NodeID> {
         var inside: [NodeID] = []
         for session in await node?.room?.sessions ?? []
         where await node?.activity(of: session.id) == "huddle.\(name)" {
             inside = await session.participants.map(\.node)
         }
-        return await members().filter { $0.value && !inside.contains($0.key) }.keys.sorted()
+        return Set(await members().filter(\.value).keys).subtracting(inside)
     }
 
     private func endStay() {

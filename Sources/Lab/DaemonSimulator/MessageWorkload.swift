@@ -17,7 +17,7 @@ final class MessageWorkload: Workload {
         /// The last word on each recipient, by fingerprint.
         var outcomes: [String: String] = [:]
         /// The present members that its node did not know to be in the session, and that get no outcome.
-        var outsiders: [NodeID] = []
+        var outsiders: Set<NodeID> = []
 
         init(
             of program: Program,
@@ -106,7 +106,7 @@ final class MessageWorkload: Workload {
         publishOnce(on: machine)
     }
 
-    func step() {
+    func step() async {
         for subscriber in subscribers where subscriber.hungUntil != nil {
             lastHang = ledger.now
             guard subscriber.hungUntil ?? .zero <= ledger.now else { continue }
@@ -117,6 +117,12 @@ final class MessageWorkload: Workload {
             subscribe(to: old.topic, on: old.program.stay.machine)
         }
         successors.removeAll { $0.due <= ledger.now }
+        // A request that has to join its session first is sent some time after it was made.
+        for batch in unanswered where batch.topic.session != "room" && batch.program.isActive {
+            let machine: Machine = batch.program.stay.machine
+            guard machine.isResponsive else { continue }
+            batch.outsiders.formUnion(await machine.presentMembers(outside: batch.topic.session))
+        }
         unanswered.removeAll { $0.isAnswered || !$0.program.isActive }
         for batch in unanswered where ledger.now - batch.time > haltLimit {
             let publisher: Machine = batch.program.stay.machine
@@ -255,10 +261,14 @@ final class MessageWorkload: Workload {
         batchIndices += batch.range.map { _ in batches.count }
         batches.append(batch)
         unanswered.append(batch)
+        // A merge can replace a named session. Its subscribers then count as absent for a moment, which
+        // `undelivered` reports only of a member that was addressed.
+        let wantsReceipts: Bool =
+            batch.level != "accepted" || topic.session != "room" && target == nil
         let fields: KeyValuePairs<String, JSON?> = [
             "session": .string(topic.session), "channel": .string(topic.channel),
             "confirm": .string(batch.level), "to": target.map { [.string($0.fingerprint)] },
-            "receipts": batch.level == "accepted" ? .none : .some(true),
+            "receipts": .bool(wantsReceipts),
         ]
         let payloads: [[UInt8]] = batch.range.map { Array("\($0)".utf8) }
         let id: Int64 = program.ask("messages.publish", fields, payloads: payloads) { [self] in

@@ -10,7 +10,7 @@ protocol Workload: AnyObject {
     /// May start something on a machine that is in the room; called at each step while faults occur.
     func act(on machine: Machine) async
     /// Called at each step of the whole run.
-    func step()
+    func step() async
     /// Called once, when every fault has been over for a while.
     func askLastQuestions()
     /// Checks what can be judged only at the end.
