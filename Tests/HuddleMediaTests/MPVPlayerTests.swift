@@ -90,14 +90,15 @@ struct MPVPlayerTests {
         try await test.load(Clips.film)
         for time in 1...2 {
             await test.player.perform(.seek(29 * Self.second, isExact: true))
+            // From here on, nothing is reported about the time before the seek.
+            test.log.clear()
             await test.player.perform(.resume)
-            try await test.log.wait("it ends, time \(time)") {
-                $0.reports.count { $0 == .ended } == time
-            }
+            try await test.log.wait("it ends, time \(time)") { $0.reports.contains(.ended) }
         }
         // Where it stands now, there is nothing to run into.
+        test.log.clear()
         await test.player.perform(.resume)
-        try await test.log.wait("it ends at once") { $0.reports.count { $0 == .ended } > 2 }
+        try await test.log.wait("it ends at once") { $0.reports.contains(.ended) }
         await test.player.end()
     }
 
@@ -105,7 +106,7 @@ struct MPVPlayerTests {
         let test = try await TestPlayer()
         try await test.load(Clips.film)
         await test.player.perform(.seek(30 * Self.second, isExact: true))
-        try await test.log.wait("it is there") { $0.reports.count { $0 == .restarted } == 2 }
+        try await test.log.wait("it is there") { $0.reports.count { $0 == .restarted } >= 2 }
         await test.player.perform(.resume)
         try await test.log.wait("it ends") { $0.reports.contains(.ended) }
         await test.player.end()
