@@ -65,6 +65,7 @@ final class Participation {
             .participantReturned(port.session, let other):
             latest.resend(to: other.id)
             reunion.noteArrival(of: other.id)
+            requestRefusedValues(afterReturnOf: other.id)
         case .participantLeft(port.session, let other, let reason) where !port.contains(other.id):
             if reason != .left { reunion.noteDeparture(of: other.id) }
             latest.remove(other)
@@ -75,6 +76,15 @@ final class Participation {
         case .moveRefused(port.session, let move, let note):
             arbitration.answer(move, .failure(.refused(note)))
         default: break
+        }
+    }
+
+    /// Latest values can overtake the entry that brings a participant back, and are then refused.
+    private func requestRefusedValues(afterReturnOf id: ParticipantID) {
+        guard port.context.roster.hasLeft(id, port.session) else { return }
+        for other in port.context.roster.participants(of: port.session)
+        where other.id != port.local && (id == port.local || id == other.id) {
+            reunion.requestValues(from: other.id)
         }
     }
 

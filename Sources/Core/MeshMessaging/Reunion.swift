@@ -52,6 +52,14 @@ final class Reunion {
         deadline = port.now
     }
 
+    /// Asks for a participant's latest values, unless a notice is about to do so.
+    func requestValues(from participant: ParticipantID) {
+        guard !notices.contains(where: { $0.absence.participant == participant && $0.send == nil })
+        else { return }
+        notices.append(Notice(absence: Absence(participant: participant, hasGap: false)))
+        deadline = port.now
+    }
+
     /// Sends the notices, and repeats those that failed.
     func advance() {
         guard let due = deadline, due <= port.now else { return }

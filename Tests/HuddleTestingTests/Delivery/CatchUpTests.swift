@@ -81,6 +81,34 @@ struct CatchUpTests {
         }
     }
 
+    @Test("a participant that was dropped before it saw its own join gets the latest values")
+    func latestAfterUnseenJoin() async throws {
+        let room = try await TestRoom(of: 3, policy: .majority(survivor: nil), isDurable: true)
+        room.network.set(delay: .milliseconds(30))
+        for index in 0...1 {
+            try await room.run(as: index) { _ in
+                try await room.rooms[index].standingSession("other").latest("name").set([7])
+            }
+        }
+        await room.advance(1)
+        // Each attempt has the same participant ID, so the last one brings the dropped one back.
+        let joining = try await room.start(as: 2) { _ in
+            while true {
+                if let session = try? await room.rooms[2].standingSession("other") {
+                    return session
+                }
+                try await room.simulation.clock.sleep(for: .milliseconds(10))
+            }
+        }
+        await room.advance(0.04)
+        room.network.partition([room.members[2]])
+        await room.advance(32)
+        room.network.heal()
+        await room.advance(20)
+        let session = try await room.run(as: 2) { _ in try await joining.value }
+        #expect(await session.latest("name").all.map(\.value) == [[7], [7]])
+    }
+
     @Test("one-off channel names do not use up the connection")
     func oneOffChannels() async throws {
         let room = try await TestRoom(of: 2)
