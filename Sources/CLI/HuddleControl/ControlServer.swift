@@ -77,7 +77,7 @@ package actor ControlServer: LoopActor {
         }
     }
 
-    /// Listens anew if the socket's file has been deleted.
+    /// Creates the socket again if its file has been deleted.
     private func restoreSocket() {
         guard let old = registration, !listener.isReachable,
             let new = try? UnixListener(path: listener.path)

@@ -1,2 +1,2 @@
-// Whoever talks to a control socket needs the daemon's requests, responses and events.
+// A user of a control socket needs the daemon's requests, responses and events.
 @_exported public import HuddleDaemon

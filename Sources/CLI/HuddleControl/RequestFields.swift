@@ -69,10 +69,10 @@ struct RequestFields {
         }
     }
 
-    /// Fails unless the member that was read last is there; `placeholder` then stands in for it.
-    mutating func require<Value>(_ value: Value?, or placeholder: Value) -> Value {
+    /// Fails unless the member that was read last is there; the failed request never uses `fallback`.
+    mutating func require<Value>(_ value: Value?, or fallback: Value) -> Value {
         if value == nil { fail(.request("'\(operation)' requires '\(known.last ?? "")'")) }
-        return value ?? placeholder
+        return value ?? fallback
     }
 
     mutating func required(_ key: String) -> String { require(text(key), or: "") }
