@@ -114,6 +114,7 @@ extension Engine {
     mutating func waitAsMember(_ record: RoomRecord, request: RequestID) {
         membership = .member(record)
         events.append(contentsOf: [.roomPhase(.joined), .joined(request)])
+        events.append(.roomRecord(completed(record)))
     }
 
     private mutating func foundAgain(_ record: RoomRecord, now: Instant) {
