@@ -127,6 +127,68 @@ struct DaemonTests {
         }
     }
 
+    @Test("a member that joins a suspended room with its kept database is in it after a restart")
+    func returnToSuspendedRoom() async throws {
+        try await Cluster.room(of: 4, policy: .majority(survivor: nil)) { cluster in
+            for index in 0...1 { await cluster.machines[index].stop(isKilled: true) }
+            try await cluster.run(for: .seconds(5))
+            let program = try cluster.program(on: 3)
+            #expect(try await cluster.ask(program, "room.leave")["keptDatabase"] != .none)
+            let invite = try await cluster.ask(cluster.program(on: 2), "invite.open")
+            try await cluster.ask(program, "room.join", ["target": invite["link"]])
+            try await cluster.run(for: .seconds(1))
+
+            await cluster.machines[3].stop(isKilled: true)
+            for index in [3, 0, 1] { try await cluster.machines[index].start() }
+            try await cluster.run(for: .seconds(15))
+            let status = try await cluster.ask(cluster.program(on: 3), "status")
+            #expect(status["room"]?["phase"] == "joined")
+        }
+    }
+
+    @Test("a publisher that a majority room has dropped still tells of the loss")
+    func droppedPublisher() async throws {
+        try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 2), cluster.program(on: 1))
+            var events: [String] = []
+            subscriber.onEvent = { kind, _ in events.append(kind) }
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            cluster.isolate(2)
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": "lost", "confirm": "accepted"]
+            )
+            try await cluster.run(for: .seconds(62))
+            cluster.isolate(nil)
+            try await cluster.run(for: .seconds(45))
+            #expect(events == ["gap"])
+            #expect(await cluster.machines[2].node?.room?.shared.isJoined == true)
+        }
+    }
+
+    @Test("a publisher that was dropped, published on and then crashed leaves a second gap")
+    func crashWhileDropped() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (lost, steady) = try (cluster.program(on: 2), cluster.program(on: 0))
+            let subscriber = try cluster.program(on: 1)
+            var seen: [String] = []
+            subscriber.onEvent = { kind, _ in seen.append(kind) }
+            subscriber.onMessage = { seen.append(String(decoding: $0.payload, as: UTF8.self)) }
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            try await cluster.ask(lost, "messages.publish", ["channel": "c", "text": "first"])
+            cluster.isolate(2)
+            try await cluster.run(for: .seconds(36))
+            try await cluster.ask(steady, "messages.publish", ["channel": "c", "text": "other"])
+            try await cluster.ask(lost, "messages.publish", ["channel": "c", "text": "lost"])
+            await cluster.machines[2].stop(isKilled: true)
+            cluster.isolate(nil)
+            try await cluster.machines[2].start()
+            try await cluster.run(for: .seconds(15))
+            #expect(seen == ["first", "gap", "other", "gap"])
+        }
+    }
+
     @Test("a member that wakes from a long pause reconnects to one that has given it up meanwhile")
     func wakingWithOldPackets() async throws {
         try await Cluster.room(of: 3) { cluster in

@@ -7,7 +7,7 @@ import MeshSession
 import MeshTransport
 import MeshWire
 
-// Hands the engine's events to whoever waits or listens.
+// Passes the engine's events to the callers and observers that wait for them.
 
 extension Node {
     /// Passes on the events that wait now; those that this causes wait for the next poll.
@@ -173,9 +173,18 @@ extension Node {
         case .conflictFound(let conflict): tell(.conflictFound(Conflict(conflict)))
         case .conflictSettled(let session, let subject, let key):
             tell(.conflictSettled(session, Conflict.Subject(subject), key: key))
+        case .participantLeft(let id, let participant, let reason):
+            registry[id].apply(event, on: self)
+            // A majority room does not restore what it has dropped, as a merge does.
+            if id == .shared, participant.process == driver.engine.process,
+                reason == .expired || reason == .unobserved
+            {
+                stay.hasJoinedSharedSession = false
+                joinSharedSession()
+            }
         case .participantJoined(let id, _), .participantAway(let id, _),
             .participantBack(let id, _), .participantReturned(let id, _),
-            .participantLeft(let id, _, _), .leadChanged(let id, _, _, _),
+            .leadChanged(let id, _, _, _),
             .valueChanged(let id, _, _, _), .logAppended(let id, _), .logRolledBack(let id, _),
             .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
             .optionsChanged(let id, _):

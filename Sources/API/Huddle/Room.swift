@@ -131,6 +131,8 @@ public struct Room: Sendable {
     }
 
     /// The standing session every member's node is in from the start; for what belongs to the room itself.
+    ///
+    /// A node that was dropped from it after a long absence joins it again by itself.
     public var shared: Session {
         Session(SessionKey(id: .shared, membership: membership), node: node)
     }

@@ -30,7 +30,7 @@ final class SessionHub {
     /// What ends with the session.
     final class Observers {
         let participants: Broadcast<ParticipantChange> = Broadcast(capacity: 4096)
-        let drops: Broadcast<ParticipantID> = Broadcast(capacity: 256)
+        let turnover: Broadcast<Turnover> = Broadcast(capacity: 256)
         let values: Broadcast<ValueChange> = Broadcast(capacity: 4096)
         let notices: Broadcast<Notice> = Broadcast(capacity: 256)
         let backPressure: Broadcast<BackPressure> = Broadcast(capacity: 256)
@@ -177,7 +177,7 @@ final class SessionHub {
                     }
                 )
             }
-            if reason != .left { observers.drops.send(who.id) }
+            observers.turnover.send(Turnover(who, leavingBecause: reason))
             publish(.left(node.participant(who)))
         case .leadChanged: publish(.lead(node.lead(of: key)))
         case .valueChanged(_, let key, let value, _):
@@ -241,6 +241,7 @@ final class SessionHub {
     }
 
     private func noteJoin(_ who: MeshSession.Participant, on node: isolated Node) {
+        observers.turnover.send(Turnover(arriving: who))
         guard who.process == node.driver.engine.process,
             participation.local?.participantID != who.id
         else { return }

@@ -68,11 +68,11 @@ final class Cluster {
     func run(
         for limit: Duration,
         isActive: Bool = false,
-        until isDone: () -> Bool = { false }
+        until isDone: () async -> Bool = { false }
     ) async throws -> Bool {
         let end: Duration = ledger.now + limit
         while ledger.violation == nil, ledger.now < end {
-            if isDone() { return true }
+            if await isDone() { return true }
             for machine in machines { await machine.readOutput() }
             try await faults.step(addsFaults: isActive)
             for workload in workloads {

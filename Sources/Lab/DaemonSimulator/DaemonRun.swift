@@ -58,7 +58,9 @@ package struct DaemonRun: Sendable {
         ]
         try await cluster.run(for: duration, isActive: true)
         let hasRecovered: Bool = try await cluster.run(for: .seconds(300)) {
-            cluster.faults.isIdle && machines.allSatisfy { $0.isResponsive && $0.stay != nil }
+            guard cluster.faults.isIdle else { return false }
+            for machine in machines where await !machine.isReunited(with: machines) { return false }
+            return true
         }
         ledger.require(hasRecovered, .noSharedFate, "a member has not returned to the room")
         try await cluster.run(for: Self.recovery)

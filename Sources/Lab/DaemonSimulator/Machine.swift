@@ -167,6 +167,13 @@ final class Machine {
         return Set(await members().filter(\.value).keys).subtracting(inside)
     }
 
+    /// Whether it is in the room, and finds all machines present in the room's shared session.
+    func isReunited(with machines: [Machine]) async -> Bool {
+        guard isResponsive, stay != nil, let shared = await node?.room?.shared else { return false }
+        let present: [NodeID] = await shared.participants.filter(\.isPresent).map(\.node)
+        return machines.allSatisfy { present.contains($0.key) }
+    }
+
     private func endStay() {
         stay.take()?.end = ledger.now
         disturb(for: .zero)

@@ -170,11 +170,6 @@ private struct Audience: Sendable {
 extension Session {
     /// Whether this node is a participant, without waiting for its thread.
     package var isJoined: Bool { node.sends.isOpen(key) }
-
-    /// The participants that go without having left: they have crashed, or stayed out of reach.
-    package func droppedParticipants() async -> MailboxSequence<ParticipantID> {
-        await node.withHub(of: key) { hub, _ in hub.observers.drops.subscribe() }
-    }
 }
 
 extension Node {

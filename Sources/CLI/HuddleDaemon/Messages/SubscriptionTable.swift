@@ -11,8 +11,7 @@ actor SubscriptionTable: LoopActor {
         let request: MessageRequest.Source
         var feed: MessageFeed
         var task: Task<Void, Never>?
-        /// Those whose messages it has had, until they go.
-        var senders: Set<ParticipantID> = []
+        var publishers: KnownPublishers = KnownPublishers()
         /// Whether no message has followed its last `gap`.
         var isInGap: Bool = false
         /// The messages that the client has not acknowledged, of earlier feeds and of this one.
@@ -160,15 +159,13 @@ actor SubscriptionTable: LoopActor {
             self.assumeIsolated { $0.announceLoss(in: number) }
         }
         let follower: Task<GroupSessionError?, Never> = Task { await follow(session, for: entry) }
-        // A publisher that has crashed cannot tell what it has not delivered.
-        let drops: Task<Void, Never> = Task {
-            for await id in await session.droppedParticipants()
-            where entry.senders.remove(id) != nil {
+        let departures: Task<Void, Never> = Task {
+            for await change in await session.turnover() where entry.publishers.apply(change) {
                 announceLoss(in: entry.number)
             }
         }
         await push(entry)
-        drops.cancel()
+        departures.cancel()
         await gaps.removeListener(listener)
         if Task.isCancelled { follower.cancel() }
         return await follower.value
@@ -202,10 +199,9 @@ actor SubscriptionTable: LoopActor {
             if Task.isCancelled { return }
             let (messages, areAwaited): ([Message], Bool) = feed.take(bytes: Self.chunkBytes)
             if !messages.isEmpty { entry.isInGap = false }
-            if entry.senders.count > 4 * Limits.members { entry.senders = [] }
             var sender: ParticipantID?
             for message in messages where exchange(&sender, with: message.from) != message.from {
-                entry.senders.insert(message.from)
+                entry.publishers.note(message.from)
             }
             link.send(
                 .messages(
