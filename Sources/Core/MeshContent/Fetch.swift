@@ -71,8 +71,8 @@ package struct Fetch: Sendable {
     /// Chunks that came and have no verdict yet.
     private var unverified: [Int] = []
 
-    /// Chunks asked for or waiting for a verdict, 8 MiB.
-    static let chunksAhead = 128
+    /// Chunks asked for or waiting for a verdict, 4 MiB.
+    static let chunksAhead = 64
 
     /// A fetch that `seed` gives its order.
     package init(_ content: ContentID, sizes: ContentSizes, seed: UInt64) {
@@ -360,10 +360,9 @@ package struct Fetch: Sendable {
     private mutating func choose(at index: Int, now: Instant) -> [Int] {
         var chosen: [Int] = []
         let asked = servers.reduce(unverified.count) { $0 + $1.asked.count }
-        var room = min(
-            servers[index].window - servers[index].asked.count,
-            Self.chunksAhead - asked
-        )
+        // More than one window is only of use so that a stalled holder does not stop the others.
+        let limit: Int = servers.count > 1 ? Self.chunksAhead : Server.windows.upperBound
+        var room = min(servers[index].window - servers[index].asked.count, limit - asked)
         while room > 0, let chunk = picker.take(for: servers[index], among: servers) {
             servers[index].ask(chunk, now: now)
             chosen.append(chunk)

@@ -41,9 +41,9 @@ package struct Serve: Sendable {
     private(set) var reads = 0
 
     /// Parts that are read at once.
-    static let readsMaximum = 32
+    static let readsMaximum = 8
     /// Parts of one requester that are read and not with its pair.
-    static let partsAhead = 16
+    static let partsAhead = 4
     /// Parts that one requester may wait for.
     static let queueMaximum = 256
 

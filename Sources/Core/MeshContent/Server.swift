@@ -36,7 +36,7 @@ struct Server: Sendable {
     private var failures = 0
 
     static let firstWindow = 4
-    private static let windows = 2...96
+    static let windows = 2...32
     /// What the window is worth at the measured rate, 250 ms.
     private static let windowSeconds = 0.25
     /// Parts of the tree that may be outstanding.
@@ -139,8 +139,7 @@ struct Server: Sendable {
         interval = Self.average(interval, now - start)
         lastArrival = now
         let chunks = interval > 0 ? Self.windowSeconds / interval : Double(window * 2)
-        // Only a fast link gets more than 32, because a seek in a stream waits behind all of them.
-        let wanted = Int(min(chunks, max(32, chunks / 5), Double(Self.windows.upperBound)))
+        let wanted = Int(min(chunks, Double(Self.windows.upperBound)))
         // It grows no faster than by one for each that came.
         window = min(max(wanted, Self.windows.lowerBound), window + 1)
         return true
