@@ -64,6 +64,13 @@ package final class LatestValues {
         }
     }
 
+    /// Drops the values of those who no longer take part, without events, and returns who they are.
+    func removeDeparted() -> [ParticipantID] {
+        let departed: [ParticipantID] = others.keys.sorted().filter { !port.contains($0) }
+        for id in departed { others[id] = nil }
+        return departed
+    }
+
     private func send(
         _ value: [UInt8],
         name: String,

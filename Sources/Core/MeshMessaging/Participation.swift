@@ -70,6 +70,9 @@ final class Participation {
             if reason != .left { reunion.noteDeparture(of: other.id) }
             latest.remove(other)
             transfer.prune()
+        case .sessionEnded(port.session, _):
+            // A merge can replace a standing session, and names none of those who are not in the new one.
+            for id in latest.removeDeparted() { reunion.noteDeparture(of: id) }
         case .stateRequested(port.session, let request): transfer.apply(request)
         case .logAppended(port.session, let record):
             if let move = record.draft.answers { arbitration.answer(move, .success(record)) }
