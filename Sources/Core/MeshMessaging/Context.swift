@@ -34,6 +34,8 @@ final class Roster {
         let session: SessionID
         let participant: Participant
         let wasRemoved: Bool
+        /// Whether it went without a leave of its own, which would have waited for its messages.
+        let wasDropped: Bool
         let expiry: Instant
     }
 
@@ -67,10 +69,15 @@ final class Roster {
     /// Returns the participant if its messages may be admitted.
     ///
     /// A leave can overtake earlier messages, so a participant remains a valid sender for the grace
-    /// period, unless it was kicked or banned.
+    /// period, unless it was kicked or banned. If it was dropped, that ends when its process joins
+    /// again, because its remaining messages would follow newer ones.
     func sender(_ id: ParticipantID, in session: SessionID) -> Participant? {
         if let current = participants(of: session).first(where: { $0.id == id }) { return current }
-        return departure(of: id, from: session).flatMap { $0.wasRemoved ? nil : $0.participant }
+        guard let gone = departure(of: id, from: session), !gone.wasRemoved else { return nil }
+        let hasSuccessor: Bool = participants(of: session).contains {
+            $0.process == gone.participant.process
+        }
+        return gone.wasDropped && hasSuccessor ? nil : gone.participant
     }
 
     func hasLeft(_ id: ParticipantID, _ session: SessionID) -> Bool {
@@ -80,12 +87,18 @@ final class Roster {
     func update(_ new: RoomState?, changes: [RoomEvent], process: ProcessID, now: Instant) {
         for change in changes {
             switch change {
-            case .participantLeft(let session, let participant, _):
+            case .participantLeft(let session, let participant, let reason):
                 let state: RoomSession? = new?.session(session)
                 let wasRemoved: Bool =
                     state?.kicked.contains(participant.id) == true
                     || state?.bans.contains(participant.process.nodeID) == true
-                record(participant, session, wasRemoved: wasRemoved, now: now)
+                record(
+                    participant,
+                    session,
+                    wasRemoved: wasRemoved,
+                    wasDropped: reason != .left,
+                    now: now
+                )
             case .sessionEnded(let session, _):
                 if let own = local(in: session) { record(own, session, wasRemoved: true, now: now) }
             default: break
@@ -105,6 +118,7 @@ final class Roster {
         _ participant: Participant,
         _ session: SessionID,
         wasRemoved: Bool,
+        wasDropped: Bool = false,
         now: Instant
     ) {
         departures.append(
@@ -112,6 +126,7 @@ final class Roster {
                 session: session,
                 participant: participant,
                 wasRemoved: wasRemoved,
+                wasDropped: wasDropped,
                 expiry: now + Limits.grace
             )
         )
