@@ -167,6 +167,32 @@ struct DaemonTests {
         }
     }
 
+    @Test("the backlog of a dropped publisher does not follow what it sends after its return")
+    func backlogOfDroppedPublisher() async throws {
+        try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 2), cluster.program(on: 1))
+            var numbers: [UInt8] = []
+            subscriber.onMessage = { numbers.append($0.payload[0]) }
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            let slow = try LinkConditions(parsing: "delay 5ms rate 200kbit")
+            cluster.simulation.network.set(slow, between: 1, and: 2)
+            cluster.isolate(2)
+            try await cluster.run(for: .seconds(28))
+            for number in UInt8(0)..<100 {
+                if number == 50 { cluster.isolate(nil) }
+                let payload = [UInt8](repeating: number, count: number < 50 ? 4000 : 1)
+                publisher.ask(
+                    "messages.publish",
+                    ["channel": "c", "confirm": "accepted"],
+                    payloads: [payload]
+                )
+                try await cluster.run(for: .milliseconds(100))
+            }
+            try await cluster.run(for: .seconds(20))
+            #expect(numbers.last == 99 && numbers == numbers.sorted())
+        }
+    }
+
     @Test("a publisher that was dropped, published on and then crashed leaves a second gap")
     func crashWhileDropped() async throws {
         try await Cluster.room(of: 3) { cluster in
@@ -228,6 +254,90 @@ struct DaemonTests {
                 ["session": "s", "channel": "c"]
             )
             #expect(events == ["gap"])
+        }
+    }
+
+    @Test("a publisher that wakes up tells a subscriber of which it did not know, but no later one")
+    func unknownSubscriber() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (early, late) = try (cluster.program(on: 0), cluster.program(on: 1))
+            let publisher = try cluster.program(on: 2)
+            var (seen, seenLate): ([String], [String]) = ([], [])
+            early.onEvent = { kind, _ in seen.append(kind) }
+            early.onMessage = { seen.append(String(decoding: $0.payload, as: UTF8.self)) }
+            late.onEvent = { kind, _ in seenLate.append(kind) }
+            let topic: KeyValuePairs<String, JSON?> = ["session": "s", "channel": "c"]
+            func publish(_ text: JSON, with program: Program) async throws -> JSON {
+                try await cluster.ask(
+                    program,
+                    "messages.publish",
+                    ["session": "s", "channel": "c", "text": text, "confirm": "accepted"]
+                )
+            }
+            _ = try await publish("first", with: publisher)
+            // Behind a slow link, it takes the others for present for a while after it wakes.
+            let slow = try LinkConditions(parsing: "delay 400ms")
+            for index in 0...1 { cluster.simulation.network.set(slow, between: index, and: 2) }
+            try await cluster.run(for: .seconds(20))
+            cluster.machines[2].pause(for: .seconds(15))
+            cluster.isolate(2)
+            try await cluster.run(for: .seconds(5))
+            try await cluster.ask(early, "messages.subscribe", topic)
+            let other = try cluster.program(on: 1)
+            _ = try await publish("other", with: other)
+            _ = try await publish("lost", with: publisher)
+            cluster.isolate(nil)
+            try await cluster.run(for: .seconds(20))
+            try await cluster.ask(late, "messages.subscribe", topic)
+            try await cluster.run(for: .seconds(5))
+            #expect(seen == ["gap", "other", "gap"] && seenLate.isEmpty, "\(seen) \(seenLate)")
+        }
+    }
+
+    @Test("a subscriber that joins a running stream gets no gap", arguments: [0, 0.1])
+    func lateSubscriber(loss: Double) async throws {
+        try await Cluster.room(of: 2) { cluster in
+            cluster.simulation.network.set(loss: loss, delay: .milliseconds(5))
+            let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 1))
+            var (events, count): ([String], Int) = ([], 0)
+            subscriber.onEvent = { kind, _ in events.append(kind) }
+            subscriber.onMessage = { _ in count += 1 }
+            for number in 0..<60 {
+                if number == 10 {
+                    subscriber.ask("messages.subscribe", ["session": "s", "channel": "c"])
+                }
+                try await cluster.ask(
+                    publisher,
+                    "messages.publish",
+                    ["session": "s", "channel": "c", "text": ""]
+                )
+            }
+            #expect(events.isEmpty && count > 30)
+        }
+    }
+
+    @Test("a recipient's progress survives a merge that replaces the file session")
+    func progressAfterMerge() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            await cluster.machines[2].stop(isKilled: true)
+            try await cluster.run(for: .seconds(2))
+            cluster.isolate(0)
+            try await cluster.machines[2].start()
+            try await cluster.run(for: .seconds(10))
+            for index in 0...1 {
+                let file = cluster.machines[index].folder.appending(path: "file\(index)")
+                try Data("tea".utf8).write(to: file)
+                let program = try cluster.program(on: index)
+                try await cluster.ask(program, "files.send", ["path": .string(file.path)])
+            }
+            try await cluster.run(for: .seconds(2))
+            for isolated in [2, nil] {
+                cluster.isolate(isolated)
+                try await cluster.run(for: .seconds(10))
+            }
+            let files = try await cluster.ask(cluster.program(on: 1), "files.list")["files"]
+            let own = files?.elements?.first { $0["isLocal"] == true }
+            #expect(own?.outcomes == ["ada complete", "cy complete"])
         }
     }
 

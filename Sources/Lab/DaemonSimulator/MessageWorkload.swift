@@ -166,7 +166,7 @@ final class MessageWorkload: Workload {
                     origin.isCurrent || subscriber.senders.contains { $0 === origin }
                 // For a publisher, a subscription begins when it has learned of the subscriber's join.
                 let isEarly: Bool =
-                    batch.outsiders.contains(machine.key) && batch.time < openedAt + .seconds(10)
+                    batch.outsiders.contains(machine.key) && batch.time < openedAt + .seconds(4)
                 ledger.require(
                     !batch.isAnswered || !isKnown || isEarly || subscriber.isInGap
                         || subscriber.gapUntil ?? .zero >= batch.time,

@@ -185,6 +185,11 @@ extension Node {
         } == true
     }
 
+    /// The participants of a session on other nodes.
+    package func others(in session: Session) -> [Participant] {
+        participants(of: session.key).filter { $0.node != id }
+    }
+
     /// The members that are out of reach and have no other process that is present.
     fileprivate var absentMembers: [NodeID] {
         let all: [Member] = members

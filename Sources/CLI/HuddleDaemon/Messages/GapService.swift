@@ -7,38 +7,40 @@ import MeshWire
 ///
 /// Only the publisher's node knows of such a loss, so it keeps a notice until the member is back.
 actor GapService: LoopActor {
-    /// A session's ID followed by a channel's name; an empty one stands for every channel.
-    struct Topic: Hashable, Sendable {
-        static let all: Topic = Topic(bytes: [])
-
-        let bytes: [UInt8]
-    }
+    typealias Topic = GapNotice.Topic
 
     static let channel: String = "huddle.gap"
-    /// More topics than this for one member become ``Topic/all``.
-    private static let topicLimit: Int = 256
+    /// More notices than this for one member become one about every channel.
+    private static let noticeLimit: Int = 256
 
     nonisolated let loop: EventLoop
     private let node: Node
-    private var owed: [NodeID: [Topic]] = [:]
+    private var owed: [NodeID: [GapNotice]] = [:]
+    private var history: BroadcastHistory
     /// The members that have a notice on its way.
     private var notifying: Set<NodeID> = []
     /// The members that the room does not list, and that may run out of reach all the same.
     private var unlisted: [NodeID] = []
-    private var listeners: [(number: Int, topic: Topic, notify: @Sendable () -> Void)] = []
+    private var listeners: [(number: Int, notify: @Sendable (GapNotice) -> Void)] = []
     private var lastNumber: Int = 0
 
-    init(node: Node) { (self.node, loop) = (node, node.loop) }
+    init(node: Node) {
+        (self.node, loop) = (node, node.loop)
+        history = BroadcastHistory { session in
+            node.assumeIsolated { $0.others(in: session) }
+        }
+    }
 
     // MARK: Publishers
 
-    /// Notes that a message goes to all participants, which leaves the unlisted members out.
-    func noteBroadcast(in session: SessionID, on channel: String) {
-        for member in unlisted { owe(Topic(session, channel), to: member) }
+    /// Notes that a message goes to all known participants, which leaves the unlisted members out.
+    func noteBroadcast(in session: Session, on channel: String) {
+        for member in unlisted { owe(GapNotice(topic: Topic(session.id, channel)), to: member) }
+        history.note(in: session, on: channel, at: loop.now)
     }
 
     func noteLoss(at member: NodeID, in session: SessionID, on channel: String) {
-        owe(Topic(session, channel), to: member)
+        owe(GapNotice(topic: Topic(session, channel)), to: member)
         notify(member)
     }
 
@@ -48,25 +50,28 @@ actor GapService: LoopActor {
             (Set($0.members.map(\.node)), $0.admittedKeys)
         }
         unlisted = admitted.filter { !listed.contains($0) && $0 != node.id }
+        for (member, notice) in history.takeNotices() { owe(notice, to: member) }
         owed = owed.filter { listed.contains($0.key) || unlisted.contains($0.key) }
         for member in owed.keys.sorted() { notify(member) }
     }
 
-    private func owe(_ topic: Topic, to member: NodeID) {
-        let topics: [Topic] = owed[member] ?? []
-        guard topics != [.all], !topics.contains(topic) else { return }
-        owed[member] = topics.count < Self.topicLimit && topic != .all ? topics + [topic] : [.all]
+    private func owe(_ notice: GapNotice, to member: NodeID) {
+        let notices: [GapNotice] = owed[member] ?? []
+        let all: GapNotice = GapNotice(topic: .all)
+        guard notices != [all], !notices.contains(notice) else { return }
+        owed[member] =
+            notices.count < Self.noticeLimit && notice != all ? notices + [notice] : [all]
     }
 
     private func notify(_ member: NodeID) {
-        guard !notifying.contains(member), let topics = owed[member] else { return }
-        let notice: Publication = Publication(topics.map(\.bytes), on: Self.channel)
-        let isSent: Bool = node.assumeIsolated { node in
+        guard !notifying.contains(member), let notices = owed[member] else { return }
+        let isSent: Bool = node.assumeIsolated { [now = loop.now] node in
             guard let shared = node.room?.shared, node.isPresent(member, in: shared) else {
                 return false
             }
-            notice.send(to: member, in: shared, on: node) { outcome in
-                self.assumeIsolated { $0.didNotify(member, of: topics, outcome) }
+            let payloads: [[UInt8]] = notices.map { $0.encoded(at: now) }
+            Publication(payloads, on: Self.channel).send(to: member, in: shared, on: node) {
+                outcome in self.assumeIsolated { $0.didNotify(member, of: notices, outcome) }
             }
             return true
         }
@@ -78,32 +83,27 @@ actor GapService: LoopActor {
     /// After a failure, the next ``update()`` tries again.
     private func didNotify(
         _ member: NodeID,
-        of topics: [Topic],
+        of notices: [GapNotice],
         _ outcome: Publication.Receipt.Outcome
     ) {
         notifying.remove(member)
         guard outcome == .failed else { return notify(member) }
-        for topic in topics { owe(topic, to: member) }
+        for notice in notices { owe(notice, to: member) }
     }
 
     // MARK: Subscribers
 
-    /// Calls `notify` for each notice about a topic; returns a number for ``removeListener(_:)``.
-    func addListener(to topic: Topic, _ notify: @escaping @Sendable () -> Void) -> Int {
+    /// Calls `notify` for each notice that arrives; returns a number for ``removeListener(_:)``.
+    func addListener(_ notify: @escaping @Sendable (GapNotice) -> Void) -> Int {
         lastNumber += 1
-        listeners.append((lastNumber, topic, notify))
+        listeners.append((lastNumber, notify))
         return lastNumber
     }
 
     func removeListener(_ number: Int) { listeners.removeAll { $0.number == number } }
 
-    func receive(_ notice: [UInt8]) {
-        for listener in listeners where notice.isEmpty || listener.topic.bytes == notice {
-            listener.notify()
-        }
+    func receive(_ payload: [UInt8]) {
+        guard let notice = GapNotice(decoding: payload, at: loop.now) else { return }
+        for listener in listeners { listener.notify(notice) }
     }
-}
-
-extension GapService.Topic {
-    init(_ session: SessionID, _ channel: String) { self.init(bytes: session.bytes + channel.utf8) }
 }

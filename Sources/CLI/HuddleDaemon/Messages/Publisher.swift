@@ -134,7 +134,7 @@ actor Publisher: LoopActor {
         var publication: Publication = given
         publication.recipients = keys
         if keys == nil, given.mode == .reliable {
-            gaps.assumeIsolated { $0.noteBroadcast(in: session.id, on: given.channel) }
+            gaps.assumeIsolated { $0.noteBroadcast(in: session, on: given.channel) }
         }
         let sent: UInt64 = node.assumeIsolated { [publication] node in
             publication.send(in: session, on: node) { event in

@@ -9,6 +9,7 @@ actor SubscriptionTable: LoopActor {
     private final class Entry {
         let number: Int
         let request: MessageRequest.Source
+        let start: Instant
         var feed: MessageFeed
         var task: Task<Void, Never>?
         var publishers: KnownPublishers = KnownPublishers()
@@ -17,8 +18,8 @@ actor SubscriptionTable: LoopActor {
         /// The messages that the client has not acknowledged, of earlier feeds and of this one.
         var unacknowledged: (earlier: Int, current: Int) = (0, 0)
 
-        init(number: Int, request: MessageRequest.Source, feed: MessageFeed) {
-            (self.number, self.request, self.feed) = (number, request, feed)
+        init(number: Int, request: MessageRequest.Source, feed: MessageFeed, start: Instant) {
+            (self.number, self.request, self.feed, self.start) = (number, request, feed, start)
         }
     }
 
@@ -100,7 +101,12 @@ actor SubscriptionTable: LoopActor {
                 return await sessions.leases.release(session)
             }
             lastNumber += 1
-            let entry: Entry = Entry(number: lastNumber, request: source, feed: feed)
+            let entry: Entry = Entry(
+                number: lastNumber,
+                request: source,
+                feed: feed,
+                start: loop.now
+            )
             entries[entry.number] = entry
             entry.task = Task { await self.serve(entry, in: session) }
             link.send(.response(tag, ["subscription": entry.number]))
@@ -155,7 +161,8 @@ actor SubscriptionTable: LoopActor {
     /// Pushes the messages and the gaps of one participation, and returns why that has ended.
     private func push(_ entry: Entry, in session: Session) async -> GroupSessionError? {
         let topic: GapService.Topic = GapService.Topic(session.id, entry.request.channel)
-        let listener: Int = await gaps.addListener(to: topic) { [number = entry.number] in
+        let listener: Int = await gaps.addListener { [number = entry.number, start = entry.start] in
+            guard $0.concerns(topic, since: start) else { return }
             self.assumeIsolated { $0.announceLoss(in: number) }
         }
         let follower: Task<GroupSessionError?, Never> = Task { await follow(session, for: entry) }
