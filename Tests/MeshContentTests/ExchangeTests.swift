@@ -305,7 +305,7 @@ import Testing
         Serve.Part(content: content, wanted: .chunk(chunk))
     }
 
-    @Test("16 parts of each are ahead, 32 are read at once, in turn") func turns() {
+    @Test("four parts of each are ahead, eight are read at once, in turn") func turns() {
         let desk = Desk()
         for peer in 0..<3 {
             for chunk in 0..<20 {
@@ -314,13 +314,13 @@ import Testing
         }
         var served: [NodeID] = []
         while let (peer, _) = desk.next() { served.append(peer) }
-        #expect(served.count == 32)
-        #expect((0..<3).map { index in served.count { $0 == Swarm.id(index) } } == [11, 11, 10])
+        #expect(served.count == 8)
+        #expect((0..<3).map { index in served.count { $0 == Swarm.id(index) } } == [3, 3, 2])
         for peer in served { desk.serve.wasRead(for: peer, isSent: true) }
-        // Read and not taken: only the rest of each one's 16.
+        // Read and not taken: only the rest of each one's four.
         served = []
         while let (peer, _) = desk.next() { served.append(peer) }
-        #expect(served.count == 16)
+        #expect(served.count == 4)
         for peer in served { desk.serve.wasRead(for: peer, isSent: true) }
         #expect(desk.next() == nil)
         desk.serve.taken(by: Swarm.id(1))
