@@ -41,6 +41,8 @@ package struct Publication: Sendable {
     package var mode: DeliveryMode = .reliable
     /// `nil` selects all other participants.
     package var recipients: [NodeID]?
+    /// Members that fail a broadcast, rather than go unmentioned, if the room has stopped listing them.
+    package var formerMembers: [NodeID] = []
     /// Whether a receipt means that the messages were read, rather than queued for a reader.
     package var waitsUntilRead: Bool = false
     /// If `false`, a recipient keeps the messages for a reader that comes later, and confirms at once.
@@ -112,7 +114,10 @@ private struct Audience: Sendable {
                     || !all.contains { $0.node == participant.node && $0.isPresent })
         }
         (participants, messageCount) = (others, publication.payloads.count)
-        let absent: [NodeID] = chosen == nil ? node.absentMembers : []
+        let gone: [NodeID] = publication.formerMembers.filter { id in
+            !node.members.contains { $0.node == id }
+        }
+        let absent: [NodeID] = chosen == nil ? node.absentMembers + gone : []
         outsiders = Set(chosen ?? absent).sorted().filter { id in !others.contains { $0.node == id }
         }
         .map { id in

@@ -63,6 +63,10 @@ actor Publisher: LoopActor {
     private var known: [String: Session] = [:]
     /// Whether each member had a subscriber when it last answered, on the channel that was used last.
     private var readers: (channel: String, members: [NodeID: Bool]) = ("", [:])
+    /// The members that went off the list during a join, as absent ones can in a merge.
+    ///
+    /// They still get an outcome for the requests that have waited behind that join, which are read next.
+    private var delisted: (members: [NodeID], until: Instant)?
     private var (waitingBytes, unanswered): (Int, Int) = (0, 0)
     private var (isPaused, isClosed): (Bool, Bool) = (false, false)
 
@@ -90,8 +94,9 @@ actor Publisher: LoopActor {
         {
             send(request.publication, number: lastNumber, in: session, to: keys)
         } else {
+            let members: [NodeID] = node.assumeIsolated { $0.members.map(\.node) }
             client.runInOrder { [lastNumber] in
-                await self.resolveAndSend(request, number: lastNumber)
+                await self.resolveAndSend(request, number: lastNumber, members: members)
             }
         }
         updatePause()
@@ -116,7 +121,11 @@ actor Publisher: LoopActor {
     }
 
     /// Sends a request whose session must be joined first, or whose recipients are given by name.
-    private func resolveAndSend(_ request: MessageRequest.Publish, number: Int) async {
+    private func resolveAndSend(
+        _ request: MessageRequest.Publish,
+        number: Int,
+        members: [NodeID]
+    ) async {
         do {
             _ = try await node.requireRoom()
             var keys: [NodeID]? = request.to.map { _ in [] }
@@ -124,6 +133,9 @@ actor Publisher: LoopActor {
             let session: Session = try await sessions.acquire(request.session) { _ in }.session
             known = known.filter(\.value.isJoined)
             known[request.session] = session
+            let listed: [NodeID] = await node.members.map(\.node)
+            let gone: [NodeID] = members.filter { !listed.contains($0) }
+            if !gone.isEmpty { delisted = (gone, loop.now + .seconds(1)) }
             send(request.publication, number: number, in: session, to: keys)
         } catch {
             fail(number, ControlFailure(describing: error))
@@ -133,6 +145,7 @@ actor Publisher: LoopActor {
     private func send(_ given: Publication, number: Int, in session: Session, to keys: [NodeID]?) {
         var publication: Publication = given
         publication.recipients = keys
+        if let delisted, loop.now < delisted.until { publication.formerMembers = delisted.members }
         if keys == nil, given.mode == .reliable {
             gaps.assumeIsolated { $0.noteBroadcast(in: session, on: given.channel) }
         }
