@@ -51,6 +51,23 @@ struct DaemonTests {
         }
     }
 
+    @Test("a member whose departure nobody confirms keeps its vote", arguments: [0, 1])
+    func unconfirmedDeparture(leaver: Int) async throws {
+        try await Cluster.room(of: 2, policy: .majority(survivor: nil)) { cluster in
+            let (program, other) = try (
+                cluster.program(on: leaver), cluster.program(on: 1 - leaver)
+            )
+            cluster.isolate(leaver)
+            #expect(try await cluster.ask(program, "room.leave")["keptDatabase"] != .none)
+            cluster.isolate(nil)
+            let invite = try await cluster.ask(other, "invite.open")
+            try await cluster.ask(program, "room.join", ["target": invite["link"]])
+            try await cluster.run(for: .seconds(10))
+            try await cluster.ask(other, "values.set", ["key": "k", "value": "v"])
+            #expect(try await cluster.ask(program, "room.leave")["keptDatabase"] == .none)
+        }
+    }
+
     @Test("a member that joins a suspended room with its kept database is in it after a restart")
     func returnToSuspendedRoom() async throws {
         try await Cluster.room(of: 4, policy: .majority(survivor: nil)) { cluster in

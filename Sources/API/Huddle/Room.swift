@@ -167,7 +167,7 @@ public struct Room: Sendable {
 
     /// Leaves the room for good: its keys are forgotten and its file is removed.
     ///
-    /// A durable node keeps its database while the other durable members are out of reach, so that
+    /// A durable node keeps its database if no other durable member confirms its departure, so that
     /// a later invitation can bring its last writes back. The call ignores cancellation. Repeating it
     /// is harmless, but throws `noRoom` once the node is entering or in another room.
     public func leave() async throws(HuddleError) {

@@ -79,6 +79,9 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     /// Whether the recovered state may lack something, so that the process has no vote of its own yet.
     package var isStale: Bool { core.context.log.isStale }
 
+    /// Whether the process has left without an answer, so that the others may still need its vote.
+    package var hasLeftUnconfirmed: Bool { core.hasLeftUnconfirmed }
+
     /// Takes the outcome of a write from ``ConsensusOutput/writes``.
     package mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) {
         at(now) { $0.finishWrite(id, isStored: isStored) }

@@ -13,6 +13,8 @@ struct Coordinator: Sendable {
     private var membership: MembershipManager = MembershipManager()
     private var server: SnapshotServer = SnapshotServer()
     private var departure: Departure? { didSet { context.isLeaving = departure != nil } }
+    /// Whether this process has left while its view still listed it, with nobody to confirm that.
+    private(set) var hasLeftUnconfirmed: Bool = false
     private var merges: MergeNegotiator
     private var pendingBranch: PendingBranch = PendingBranch()
     private var monitor: PeerMonitor
@@ -152,8 +154,11 @@ struct Coordinator: Sendable {
 
     mutating func leave(_ reason: LeaveReason) {
         guard context.role != .left, departure == nil else { return }
-        guard context.log.isMember, !context.log.isHalted, context.view?.members.count ?? 0 > 1
-        else { return end(with: .left(reason)) }
+        guard context.log.isMember, !context.log.isHalted else { return end(with: .left(reason)) }
+        guard context.view?.members.count ?? 0 > 1 else {
+            hasLeftUnconfirmed = true
+            return end(with: .left(reason))
+        }
         if !context.isLeading { election.withdraw() }
         merges.cancel()
         pipeline.failRequests(with: .notJoined, &context)
@@ -341,6 +346,7 @@ struct Coordinator: Sendable {
         let successors: [ProcessID]? =
             election.isRunning ? nil : pipeline.leader?.successors(context)
         if running.tick(successors: successors, &context) {
+            hasLeftUnconfirmed = context.log.isMember
             end(with: .left(running.reason))
         } else {
             departure = running

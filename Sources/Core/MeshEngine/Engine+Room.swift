@@ -126,7 +126,7 @@ extension Engine {
     // MARK: In
 
     mutating func enter(_ record: RoomRecord, now: Instant) {
-        (replacedAt, dismissedBy) = (nil, nil)
+        (replacedAt, dismissedBy, hasLeftUnconfirmed) = (nil, nil, false)
         endpoint.setRoom(record.secret, now: now)
         endpoint.setRoster([], isOpen: false, now: now)
         consensus = makeConsensus(record, now: now)
@@ -278,6 +278,7 @@ extension Engine {
             events.append(.joinFailed(joining, exit == .evicted ? .evicted : admissionFailure))
         default: break
         }
+        hasLeftUnconfirmed = consensus?.hasLeftUnconfirmed == true
         forgetRoom(now: now)
         if exit == .evicted { events.append(.audit(.evicted)) }
         events.append(.roomPhase(.left(exit)))

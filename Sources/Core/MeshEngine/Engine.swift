@@ -42,6 +42,8 @@ package struct Engine: ~Copyable {
     var dismissal: Dismissal?
     /// The member that has asked this node to leave for good.
     package internal(set) var dismissedBy: NodeID?
+    /// Whether no member has confirmed this node's last departure from a room.
+    package internal(set) var hasLeftUnconfirmed: Bool = false
     /// Whether this node was invited to a room that it has stored.
     var isReturning: Bool = false
     /// Whether all long-term secrets so far could be locked in memory.

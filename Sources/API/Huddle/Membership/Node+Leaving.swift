@@ -80,16 +80,18 @@ extension Node {
     private func depart() async throws(HuddleError) -> String? {
         await dismissPrograms()
         let room: RoomID? = storage.record?.secret.room
-        // Only a durable member in the view is sure to get what this node has acknowledged.
-        let isSoleCopy: Bool =
+        let isShared: Bool =
             admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
-            && (stay.view?.isUsable != true || stay.view?.members.count(where: \.isDurable) == 1)
+        // Only a durable member in the view is sure to get what this node has acknowledged.
+        let isAlone: Bool =
+            stay.view?.isUsable != true || stay.view?.members.count(where: \.isDurable) == 1
         let name: String = currentRoomName
         // A pending entry reports that it was cancelled, not that nothing was found.
         if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
         storage.record = nil
         guard let room else { return nil }
+        let isSoleCopy: Bool = isShared && (isAlone || driver.engine.hasLeftUnconfirmed)
         if isSoleCopy { storage.forgetSecrets(of: room, name: name) } else { storage.delete(room) }
         await storage.flush()
         guard let failure = storage.failure else {
