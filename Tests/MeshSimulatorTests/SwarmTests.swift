@@ -49,7 +49,8 @@ import Testing
             .rollback,
         ]
         let uneven: [Swarm.Class] = [.orderedJitter, .slots]
-        for kind in Swarm.Class.allCases where !(rare + uneven + ofHosts).contains(kind) {
+        let ofTime: [Swarm.Class] = [.limits, .absence]
+        for kind in Swarm.Class.allCases where !(rare + uneven + ofHosts + ofTime).contains(kind) {
             let share = swarms.count { $0.classes.contains(kind) }
             #expect((35...120).contains(share), "\(kind): \(share)")
         }
@@ -63,6 +64,8 @@ import Testing
             Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil, shape: .hosts)
         }
         #expect((80...120).contains(hosts.count { !$0.disks.isEmpty }))
+        #expect((100...140).contains(hosts.count { $0.retention != .standard }))
+        #expect((50...95).contains(hosts.count { $0.classes.contains(.absence) }))
         for kind in ofHosts + [.move] where kind != .disks {
             #expect((30...70).contains(hosts.count { $0.classes.contains(kind) }))
         }

@@ -52,7 +52,7 @@ struct BranchMerger {
         guard let view = source.view, source.commit == log.head, replica.applied.index == log.head
         else { return nil }
         var mine = Lineage(
-            views: Array(replica.lineage.suffix(ConsensusLimits.offeredLineage)),
+            views: Array(replica.lineage.suffix(source.retention.offeredViews)),
             head: log.head
         )
         let fork = Fork(mine, theirs)
@@ -129,7 +129,7 @@ struct BranchMerger {
             positions.insert($0.position).inserted
         }
         var bytes: Int = 0
-        let kept: Int = all.suffix(ConsensusLimits.mergedCommands).reversed().prefix {
+        let kept: Int = all.suffix(source.retention.mergedCommands).reversed().prefix {
             bytes += $0.command.payload.count + Command.overheadBytes
             return bytes <= Self.handedCommandBytes
         }.count
@@ -190,7 +190,7 @@ struct BranchMerger {
     func mergeEntry(_ handed: HandedBranch, winner: Epoch) -> Entry {
         var ours = replica
         while ours.applied.index < log.head, let entry = log[ours.applied.index + 1] {
-            _ = ours.apply(entry, verify: source.verify)
+            _ = ours.apply(entry, within: source.retention, verify: source.verify)
         }
         let branch = handed.branch
         let history = Lineage(views: ours.lineage, head: log.head)

@@ -30,6 +30,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
             machine: machine,
             digest: digest,
             verify: verify,
+            retention: configuration.retention,
             now: now
         )
         core = Coordinator(

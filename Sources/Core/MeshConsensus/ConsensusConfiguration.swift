@@ -31,6 +31,8 @@ package struct ConsensusConfiguration: Sendable {
     package var logBytesMaximum = 8 << 20
     /// Bytes of a snapshot's chunk.
     package var chunkBytes = 16 << 10
+    /// How much of its past a process remembers.
+    package var retention: RetentionLimits = .standard
 
     /// How often a node's commands of some types may enter the log; those of equal paces count as one.
     ///

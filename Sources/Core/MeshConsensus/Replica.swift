@@ -40,7 +40,11 @@ struct Replica: Sendable {
     }
 
     /// Applies the next committed entry; answers with the result of a command that had its effect.
-    mutating func apply(_ entry: Entry, verify: (Command) -> Bool) -> Effect {
+    mutating func apply(
+        _ entry: Entry,
+        within limits: RetentionLimits = .standard,
+        verify: (Command) -> Bool
+    ) -> Effect {
         defer {
             applied = entry.position
             appliedHash = entry.hash
@@ -49,10 +53,10 @@ struct Replica: Sendable {
         switch entry.body {
         case .noop: return confirm(at: entry.position)
         case .merge(let record):
-            merge(record, at: entry.position)
+            merge(record, at: entry.position, limits)
             return .merge(record)
         case .view(let view):
-            install(view, entry)
+            install(view, entry, limits)
             return .view(view)
         case .command(let command):
             // A command that is known, or whose origin left, changes nothing.
@@ -94,8 +98,8 @@ struct Replica: Sendable {
         case badSignature(Command)
     }
 
-    private mutating func install(_ next: View, _ entry: Entry) {
-        bury(next.departed.map(\.tag))
+    private mutating func install(_ next: View, _ entry: Entry, _ limits: RetentionLimits) {
+        bury(next.departed.map(\.tag), limits)
         for process in next.departed { origins.remove(Origin(process)) }
         unconfirmed = unconfirmed.filter { !isBuried($0.tag) }
         let old = view
@@ -104,31 +108,35 @@ struct Replica: Sendable {
         }
         view = next
         estranged += lost
-        settleEstranged()
+        settleEstranged(limits)
         if let old, let place = lineage.lastIndex(where: { $0.epoch == old.epoch }) {
             lineage[place].until = entry.position.index - 1
         }
-        lineage = lineage.suffix(ConsensusLimits.lineage - 1) + [LineageView(next, entry: entry)]
+        lineage = lineage.suffix(limits.views - 1) + [LineageView(next, entry: entry)]
         origins.trimAbsent(next)
         machine.install(next, departed: next.departed, at: entry.position)
     }
 
     /// Keeps those who may come back.
-    private mutating func settleEstranged() {
+    private mutating func settleEstranged(_ limits: RetentionLimits) {
         estranged = estranged.filter { process in
             !(view?.contains(process) ?? false) && !isBuried(process.tag)
-        }.sorted().suffix(ConsensusLimits.estranged)
+        }.sorted().suffix(limits.lostProcesses)
     }
 
-    private mutating func bury(_ tags: [UInt64]) {
+    private mutating func bury(_ tags: [UInt64], _ limits: RetentionLimits) {
         let new = tags.filter { !isBuried($0) }
         guard !new.isEmpty else { return }
         // The cap drops the lowest tags: arbitrary, but the same everywhere.
-        tombstones = (tombstones + new).sorted().suffix(ConsensusLimits.tombstones)
+        tombstones = (tombstones + new).sorted().suffix(limits.tombstones)
     }
 
     /// Takes a losing branch in: its views, its dead, what its commands did.
-    private mutating func merge(_ record: MergeRecord, at position: Position) {
+    private mutating func merge(
+        _ record: MergeRecord,
+        at position: Position,
+        _ limits: RetentionLimits
+    ) {
         for view in record.views {
             if let place = lineage.lastIndex(where: { $0.epoch == view.epoch }) {
                 lineage[place].until = max(lineage[place].until, view.until)
@@ -137,11 +145,11 @@ struct Replica: Sendable {
                 lineage.insert(view, at: max(lineage.count - 1, 0))
             }
         }
-        lineage = lineage.suffix(ConsensusLimits.lineage)
-        bury(record.buried.filter { tag in view?.member(tag: tag) == nil })
+        lineage = lineage.suffix(limits.views)
+        bury(record.buried.filter { tag in view?.member(tag: tag) == nil }, limits)
         let lost = record.estranged.filter { !estranged.contains($0) }
         estranged += lost
-        settleEstranged()
+        settleEstranged(limits)
         let known = origins
         for theirs in record.origins { origins.merge(theirs) }
         settleUnconfirmed(record, known: known, at: position)

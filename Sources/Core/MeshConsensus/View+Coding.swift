@@ -87,17 +87,17 @@ package enum ConsensusLimits {
     /// Bytes of a merge entry's part for the state machine.
     package static let mergeBytes = 10 << 20
     /// Commands of a losing branch whose fate a merge entry tells.
-    package static let mergedCommands = 65_535
+    package static let mergedCommands = RetentionLimits.standard.mergedCommands
     /// Bytes of results that a losing branch hands over.
     package static let mergedResultBytes = 3 << 20
     /// Views of the lineage that are kept.
-    package static let lineage = 1024
+    package static let lineage = RetentionLimits.standard.views
     /// Views of the lineage that a merge offer tells.
-    package static let offeredLineage = 128
+    package static let offeredLineage = RetentionLimits.standard.offeredViews
     /// Tags of processes that left or were removed.
-    package static let tombstones = 10_000
+    package static let tombstones = RetentionLimits.standard.tombstones
     /// Processes lost without leaving.
-    package static let estranged = 256
+    package static let estranged = RetentionLimits.standard.lostProcesses
     /// Results kept for each origin.
     package static let results = 256
     /// Bytes of a result.
@@ -106,8 +106,6 @@ package enum ConsensusLimits {
     package static let absentOrigins = 256
     /// Origins of a room: its members' and the absent.
     package static let origins = absentOrigins + Limits.members
-    /// States kept to go back to.
-    package static let checkpoints = 8
     /// Commands of this process that wait for an answer.
     package static let pending = 256
     /// Committed commands that wait for a primary leader to confirm them.

@@ -36,7 +36,7 @@ struct Negotiation: Sendable {
             commit: context.log.commit,
             primaryEnd: context.log.replica.primaryEnd,
             members: view.members,
-            lineage: context.log.replica.lineage.suffix(ConsensusLimits.offeredLineage)
+            lineage: context.log.replica.lineage.suffix(context.log.retention.offeredViews)
         )
     }
 

@@ -9,6 +9,7 @@ struct ReplicatedLog: Sendable {
     let pristine: any StateMachine
     let digest: @Sendable ([UInt8]) -> Digest
     let verify: @Sendable (Command) -> Bool
+    let retention: RetentionLimits
     private(set) var policy: PartitionPolicy
     /// The hash at the start of the log; `nil` until the room is known.
     private(set) var genesis: Digest?
@@ -42,10 +43,11 @@ struct ReplicatedLog: Sendable {
         machine: any StateMachine,
         digest: @escaping @Sendable ([UInt8]) -> Digest,
         verify: @escaping @Sendable (Command) -> Bool,
+        retention: RetentionLimits = .standard,
         now: Instant
     ) {
         (self.owner, self.policy, pristine, viewSince) = (owner, policy, machine, now)
-        (self.digest, self.verify) = (digest, verify)
+        (self.digest, self.verify, self.retention) = (digest, verify, retention)
         replica = Replica(machine: machine, genesis: .zero)
         writer = owner.isDurable ? LogWriter() : nil
     }
@@ -239,9 +241,9 @@ struct ReplicatedLog: Sendable {
         }
         if case .view(let next) = entry.body, replica.losesMembers(next) {
             checkpoints.append(replica)
-            if checkpoints.count > ConsensusLimits.checkpoints { checkpoints.removeFirst() }
+            if checkpoints.count > retention.checkpoints { checkpoints.removeFirst() }
         }
-        let effect: Replica.Effect = replica.apply(entry, verify: verify)
+        let effect: Replica.Effect = replica.apply(entry, within: retention, verify: verify)
         if case .noop = entry.body, case .command(let command, _) = effect {
             chain.markConfirming(entry.position.index, command)
         }

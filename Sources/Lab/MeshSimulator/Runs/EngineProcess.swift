@@ -40,6 +40,7 @@ package final class EngineProcess: MeshProcess {
         disk: SimulatedDisk? = nil,
         isOpen: Bool = true,
         verifier: any SignatureVerifier = Ed25519Verifier(),
+        retention: RetentionLimits = .standard,
         now: Instant
     ) {
         self.disk = disk
@@ -60,6 +61,7 @@ package final class EngineProcess: MeshProcess {
         configuration.unixOrigin = Self.unixOrigin - clock.offset.components.seconds
         configuration.createsOpenRooms = isOpen
         configuration.verifier = verifier
+        configuration.consensus = { $0.retention = retention }
         if disk != nil { configuration.kind = .durable(store: 0) }
         engine = Engine(
             configuration: configuration,

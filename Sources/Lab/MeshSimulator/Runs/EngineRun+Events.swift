@@ -97,6 +97,8 @@ extension EngineRun {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
         case .compareAndSet(let expected, let value):
             try registers.succeed(expected: expected, value: value, at: position, holders: holders)
+        case .create(let key): changes.didCreate(key, isInitial: world.time < Self.start)
+        case .change(let key, let content): changes.didChange(key, to: content, holders: holders)
         case .read, .control: break
         }
     }
@@ -157,6 +159,7 @@ extension EngineRun {
             break
         case .conflictFound(let conflict):
             conflicts.record(conflict, at: life)
+            changes.didListConflict(conflict.key)
             noteResolution(conflict, life)
         case .valueChanged(_, _, let stored, _): note(stored)
         }
@@ -199,7 +202,9 @@ extension EngineRun {
 
     private func discard(_ lost: DiscardedWrite) {
         switch lost.command {
+        case .delete(let key, _)?: changes.didDiscard(key)
         case .put(let key, let value)?:
+            changes.didDiscard(key)
             guard let owner = Self.owner(key), let number = Self.number(value) else { return }
             writes.discard(.init(writer: owner.life, key: owner.key, number: number))
         case .compareAndSet(_, _, let value)?:

@@ -30,6 +30,7 @@ extension EngineRun {
             remark = "leave the room"
             try leave(index)
             visitors.insert(index)
+        case 7 where swarm.retention != .standard: try changeKey(on: index, in: state)
         default: try useSessions(index, process)
         }
     }

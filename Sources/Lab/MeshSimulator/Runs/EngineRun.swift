@@ -9,6 +9,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         case write(AcknowledgedWrites.Write)
         case compareAndSet(expected: UInt64, value: UInt64)
         case read
+        /// The two writes to a key that ``UncontestedChanges`` follows.
+        case create(String)
+        case change(String, ValueContent?)
         /// The answer to this one is looked for in ``answers``.
         case control
     }
@@ -45,6 +48,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     /// Whether the nodes enter by invitation, or else by a copy of the founder's record.
     let usesCodes: Bool
     var conflicts: ListedConflicts = ListedConflicts()
+    var changes: UncontestedChanges = UncontestedChanges()
     /// The newest merge that each life has applied.
     var lastMerges: [Life: (position: Position, time: Instant)] = [:]
     let session: SessionID
@@ -66,7 +70,13 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     override class var layer: SimulatedLayer { .engine }
 
     override func makeProcess(_ life: Life, now: Instant) -> EngineProcess {
-        let process = cluster.makeEngine(life, seed: options.seed, isOpen: !usesCodes, now: now)
+        let process = cluster.makeEngine(
+            life,
+            seed: options.seed,
+            isOpen: !usesCodes,
+            retention: swarm.retention,
+            now: now
+        )
         (lives[process.process], keys[life.node]) = (life, process.process.nodeID)
         process.client = SimulatedClient(
             life,
@@ -220,6 +230,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             return Self.number(bytes)
         }
         try registers.finish(isAlive: isAlive)
+        // A disk that lost writes may be older than what the others remember of it.
+        let isExact: Bool = swarm.retention.absences >= swarm.nodes && !cluster.hasRolledBack
+        try changes.finish(values, isExact: isExact, isAlive: isAlive)
         // What the survivor holds is what a last read would give.
         let known = Set(history.registers)
         var numbers: [UInt64: UInt64] = [:]

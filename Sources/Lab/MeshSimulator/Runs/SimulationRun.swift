@@ -117,7 +117,7 @@ package class SimulationRun<Process: MeshProcess> {
             planted: options.planted,
             lines: played
         )
-        (script.policy, script.disks) = (policy, swarm.disks)
+        (script.policy, script.disks, script.retention) = (policy, swarm.disks, swarm.retention)
         report.script = script
         report.traceHash = world.trace.digest
         report.events = world.trace.count
@@ -213,7 +213,9 @@ package class SimulationRun<Process: MeshProcess> {
         }
         guard let script = options.script else { return swarm }
         swarm.nodes = script.clocks.count
-        (swarm.clocks, swarm.disks) = (script.clocks, script.disks)
+        (swarm.clocks, swarm.disks, swarm.retention) = (
+            script.clocks, script.disks, script.retention
+        )
         swarm.safety = script.safety
         swarm.healed = script.healed
         swarm.script = []

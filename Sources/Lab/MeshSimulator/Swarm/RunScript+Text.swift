@@ -43,6 +43,7 @@ extension RunScript {
         ]
         if policy != .available { lines.append("policy \(policy)") }
         if !disks.isEmpty { lines.append("disks " + disks.map { "n\($0)" }.joined(separator: " ")) }
+        if retention != .standard { lines.append("limits \(retention.words)") }
         if let planted { lines.append("planted \(planted.rawValue)") }
         for (node, clock) in clocks.enumerated() {
             let offset = FaultUnits.text(clock.offset)
@@ -161,6 +162,7 @@ extension RunScript {
             policy = named
         case "disks":
             disks = try rest.map { try Self.value([$0], { Self.node($0) }, "a node") }
+        case "limits": retention = try RetentionLimits(parsing: rest)
         case "planted":
             planted = try Self.value(rest, PlantedBug.init(rawValue:), "the name of a planted bug")
         case "returns":
@@ -194,8 +196,7 @@ extension RunScript {
         default:
             let keywords: [String] = [
                 "layer", "seed", "policy", "disks", "planted", "returns", "healed", "faults",
-                "node",
-                "at",
+                "limits", "node", "at",
             ]
             let near: String? =
                 words[0].utf8.count <= Limits.keyBytes
@@ -382,4 +383,30 @@ extension FaultAction {
 extension LinkConditions {
     /// The same as they are written: the last bits of a probability have no text.
     var written: LinkConditions { (try? LinkConditions(parsing: description)) ?? self }
+}
+
+extension RetentionLimits {
+    /// The names and values of the limits that differ from their defaults.
+    fileprivate var words: String {
+        Self.named.filter { self[keyPath: $0.path] != Self.standard[keyPath: $0.path] }
+            .map { "\($0.name) \(self[keyPath: $0.path])" }.joined(separator: " ")
+    }
+
+    fileprivate init(parsing words: [String]) throws {
+        self = .standard
+        for start in stride(from: 0, to: words.count, by: 2) {
+            guard let limit = Self.named.first(where: { $0.name == words[start] }) else {
+                let names: String = Self.named.map(\.name).joined(separator: ", ")
+                throw Trouble(reason: "unknown limit `\(words[start])`; use one of \(names)")
+            }
+            let range: ClosedRange<Int> = 1...Self.standard[keyPath: limit.path]
+            guard start + 1 < words.count, let value = Int(words[start + 1]), range.contains(value)
+            else {
+                throw Trouble(
+                    reason: "`\(limit.name)` needs a number from 1 to \(range.upperBound)"
+                )
+            }
+            self[keyPath: limit.path] = value
+        }
+    }
 }

@@ -28,6 +28,8 @@ package struct RunScript: Hashable, Sendable {
     package var policy = PartitionPolicy.available
     /// The nodes that have disks.
     package var disks: [Int] = []
+    /// How much of its past each node remembers.
+    package var retention: RetentionLimits = .standard
     /// The seed that the networks' and the workload's chance is drawn from.
     package var seed: UInt64
     /// The nodes' clocks, one for each node.

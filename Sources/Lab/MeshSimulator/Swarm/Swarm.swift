@@ -1,3 +1,4 @@
+package import MeshConsensus
 package import MeshFaults
 package import MeshWire
 
@@ -19,7 +20,7 @@ package struct Swarm: Sendable {
         // These two are drawn for a ``Shape/small`` run alone.
         case orderedJitter, slots
         // These and `move` are drawn for a ``Shape/hosts`` run.
-        case multihoming, firewall
+        case multihoming, firewall, limits, absence
         // So are these; those after `disks` need it.
         case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback
     }
@@ -71,6 +72,8 @@ package struct Swarm: Sendable {
     package var anchor: Int
     /// The nodes that have disks.
     package var disks: [Int] = []
+    /// How much of its past each node remembers.
+    package var retention: RetentionLimits = .standard
 
     /// Draws the faults of `seed`; `nodes` and `duration` are drawn too unless they are given.
     ///
@@ -97,9 +100,10 @@ package struct Swarm: Sendable {
         let rare: [Class] = [.longLinks, .slowLinks]
         let uneven: [Class] = [.orderedJitter, .slots]
         let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal, .icmp] : []
+        let ofTime: [Class] = [.limits, .absence]
         let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + uneven + ofDisks).contains($0)
+            !(Self.wideClasses + rare + uneven + ofDisks + ofTime).contains($0)
                 && ![.multihoming, .firewall, .removal, .icmp].contains($0) && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
@@ -107,6 +111,9 @@ package struct Swarm: Sendable {
         classes += ofHosts.filter { generator.mixed("swarm.\($0)") < 25 }
         if hasHosts, generator.mixed("swarm.disks") < 50 {
             classes += ofDisks.filter { $0 == .disks || generator.mixed("swarm.\($0)") < 60 }
+        }
+        if hasHosts, generator.mixed("swarm.limits") < 60 {
+            classes += ofTime.filter { $0 == .limits || generator.mixed("swarm.\($0)") < 60 }
         }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if isWide, generator.mixed("swarm.icmp") < 25 { classes.append(.icmp) }
@@ -123,6 +130,7 @@ package struct Swarm: Sendable {
         var clocks = generator.stream("swarm.clocks")
         self.clocks = (0..<count).map { _ in Self.clock(classes, &clocks) }
         script = []
+        if has(.limits) { retention = Self.retention(generator) }
         if has(.disks) {
             disks = (0..<count).filter { $0 == anchor || generator.mixed("swarm.disk\($0)") < 80 }
         }
@@ -130,7 +138,7 @@ package struct Swarm: Sendable {
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
-            Self.damage, Self.errors,
+            Self.damage, Self.errors, Self.absences,
         ] {
             script += part(self, generator)
         }
@@ -183,7 +191,7 @@ package struct Swarm: Sendable {
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
             case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp,
-                .hungDisk, .rollback:
+                .hungDisk, .rollback, .limits, .absence:
                 break
             }
         }

@@ -29,6 +29,8 @@ package final class SimulatedCluster<Process: MeshProcess> {
     private var monotonicity: Monotonicity = Monotonicity()
     private var prefix: AgreedPrefix = AgreedPrefix()
     private let signatures: CachingVerifier = CachingVerifier()
+    /// Whether a disk was told to lose synced writes.
+    private(set) var hasRolledBack: Bool = false
 
     /// Prepares one machine for each clock; `clones` maps a machine to the node whose identity it has.
     package init(seed: UInt64, clocks: [VirtualClock], disks: [Int], clones: [Int: Int] = [:]) {
@@ -109,7 +111,9 @@ package final class SimulatedCluster<Process: MeshProcess> {
         case .move(let node): return .step(world.move(node))
         case .diskLatency(let node, let time): disks[node]?.latency = time
         case .diskFull(let node, let isFull): disks[node]?.isFull = isFull
-        case .rollback(let node, let writes): disks[node]?.rollback = writes
+        case .rollback(let node, let writes):
+            disks[node]?.rollback = writes
+            hasRolledBack = true
         case .pause(let node, let duration): world.pause(node, for: duration)
         case .crashBeforeSending(let node): world.crashBeforeSending(node)
         case .slow(let node, let cost): world.nodes[node].cost = cost
@@ -140,8 +144,13 @@ package final class SimulatedCluster<Process: MeshProcess> {
 
 extension SimulatedCluster where Process == EngineProcess {
     /// Creates the engine of a life; `isOpen` says whether the secret of a room that it creates admits any key.
-    package func makeEngine(_ life: Life, seed: UInt64, isOpen: Bool, now: Instant) -> EngineProcess
-    {
+    package func makeEngine(
+        _ life: Life,
+        seed: UInt64,
+        isOpen: Bool,
+        retention: RetentionLimits = .standard,
+        now: Instant
+    ) -> EngineProcess {
         EngineProcess(
             life: Life(node: identity(life.node), incarnation: life.incarnation),
             seed: seed,
@@ -150,6 +159,7 @@ extension SimulatedCluster where Process == EngineProcess {
             disk: disks[life.node],
             isOpen: isOpen,
             verifier: signatures,
+            retention: retention,
             now: now
         )
     }

@@ -1,0 +1,53 @@
+import MeshConsensus
+import MeshFaults
+import MeshWire
+
+extension Swarm {
+    /// Draws limits so small that a run reaches them; each stays at its default in some runs.
+    static func retention(_ seed: SeededGenerator) -> RetentionLimits {
+        var random: SeededGenerator = seed.stream("swarm.retention")
+        var limits: RetentionLimits = .standard
+        limits.views = random.pick([6, 12, 24, limits.views])
+        limits.offeredViews = min(limits.views, random.pick([2, 3, 6, 12]))
+        limits.absences = random.pick([1, limits.absences, limits.absences, limits.absences])
+        limits.checkpoints = random.pick([1, 2, 3, limits.checkpoints])
+        limits.lostProcesses = random.pick([2, 4, limits.lostProcesses])
+        limits.tombstones = random.pick([4, 16, limits.tombstones])
+        limits.mergedCommands = random.pick([4, limits.mergedCommands, limits.mergedCommands])
+        return limits
+    }
+
+    /// Keeps one node away for most of the run, while it and another one restart again and again.
+    ///
+    /// The node is cut off, and may also be switched off or leave the room; it then starts before
+    /// its network is back.
+    static func absences(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        var random: SeededGenerator = seed.stream("swarm.absences")
+        let others: [Int] = (0..<swarm.nodes).filter { $0 != swarm.anchor }.shuffled(using: &random)
+        guard swarm.has(.absence), let absent = others.first else { return [] }
+        let length: Duration = swarm.safety.upperBound - swarm.safety.lowerBound
+        let start: Instant = swarm.safety.lowerBound + random.duration(in: .zero...(length / 4))
+        let end: Instant = swarm.safety.upperBound - random.duration(in: .zero...(length / 4))
+        var script: [PlannedFault] = [
+            PlannedFault(time: start, action: .partition(.isolating(absent))),
+            PlannedFault(time: end, action: .heal),
+        ]
+        func plan(_ time: Instant, _ action: FaultAction) {
+            script.append(PlannedFault(time: time, action: action))
+        }
+        if random.happens(0.6) {
+            let off: Instant = start + random.duration(in: .zero...(.seconds(2)))
+            plan(off, random.happens(0.5) ? .crash(absent) : .leave(absent))
+            plan(max(off, end - random.duration(in: .zero...(.seconds(4)))), .restart(absent))
+        }
+        guard others.count > 1 else { return script }
+        var time: Instant = start + .seconds(1)
+        while time < end {
+            plan(time, random.happens(0.5) ? .crash(others[1]) : .leave(others[1]))
+            time += random.duration(in: .milliseconds(100)...(.milliseconds(500)))
+            plan(time, .restart(others[1]))
+            time += random.duration(in: .milliseconds(300)...(.milliseconds(900)))
+        }
+        return script
+    }
+}
