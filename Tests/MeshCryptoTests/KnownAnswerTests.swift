@@ -104,7 +104,7 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 12.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 13.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {

@@ -48,14 +48,12 @@ struct BranchMerger {
     }
 
     /// My branch as it stands; `nil` until all of it is committed and applied.
-    func handover(to theirs: Lineage, nonce: UInt64, echoed: UInt64) -> Message.Branch? {
+    func handover(to offered: Lineage, nonce: UInt64, echoed: UInt64) -> Message.Branch? {
         guard let view = source.view, source.commit == log.head, replica.applied.index == log.head
         else { return nil }
-        var mine = Lineage(
-            views: Array(replica.lineage.suffix(source.retention.offeredViews)),
-            head: log.head
-        )
-        let fork = Fork(mine, theirs)
+        var mine = Lineage(views: replica.lineage, head: log.head)
+        let fork = Fork(mine, offered)
+        let theirs: Lineage = offered.filled(from: mine)
         for place in mine.views.indices where mine.views[place].epoch == view.epoch {
             mine.views[place].until = log.head
         }
@@ -85,7 +83,8 @@ struct BranchMerger {
             commands: commands,
             isComplete: isWhole && isReached,
             base: base,
-            state: state
+            state: state,
+            absences: replica.absences
         )
     }
 
@@ -193,8 +192,9 @@ struct BranchMerger {
             _ = ours.apply(entry, within: source.retention, verify: source.verify)
         }
         let branch = handed.branch
-        let history = Lineage(views: ours.lineage, head: log.head)
-        let fork = Fork(handed.history, history)
+        let listed: Lineage = Lineage(views: ours.lineage, head: log.head)
+        let fork = Fork(handed.history, listed)
+        let history: Lineage = listed.filled(from: handed.history)
         let base: (any StateMachine)? =
             switch fork {
             case .genesis: source.pristine
@@ -248,7 +248,8 @@ struct BranchMerger {
                 state: handed.state,
                 members: branch.members.map(\.process),
                 buried: buried,
-                commands: planned.map(\.command)
+                commands: planned.map(\.command),
+                history: SharedHistory(winner: listed, loser: handed.history, fork: fork)
             )
         )
         for ((place, _), outcome) in zip(planned, plan.outcomes) {
@@ -267,7 +268,8 @@ struct BranchMerger {
             origins: branch.origins.filter { ours.origins.record(of: $0.origin) != $0 },
             commands: fates,
             isComplete: branch.isComplete,
-            patch: plan.patch
+            patch: plan.patch,
+            absences: branch.absences
         )
         return Entry(
             position: Position(epoch: ours.applied.epoch, index: log.head + 1),

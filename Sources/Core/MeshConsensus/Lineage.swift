@@ -52,13 +52,20 @@ enum Fork: Hashable, Sendable {
     init(_ left: Lineage, _ right: Lineage) {
         let common = left.common(with: right)
         guard let newest = common.max(by: { $0.epoch < $1.epoch }) else {
-            self = left.isComplete && right.isComplete ? .genesis : .unknown
+            // Histories that share any view share a first one, which a complete history still lists.
+            let isDisjoint: Bool =
+                !left.views.contains { right.mayHaveForgotten($0.epoch) } && left.isComplete
+                || !right.views.contains { left.mayHaveForgotten($0.epoch) } && right.isComplete
+            self = isDisjoint ? .genesis : .unknown
             return
         }
         // All that is common must lie on the newest one's own past, or else what both took in by
         // different ways would count twice.
-        let past = left.past(of: newest.epoch)
-        guard common.allSatisfy({ past.contains($0.epoch) }) else {
+        let past = left.past(of: [newest.epoch]).union(right.past(of: [newest.epoch]))
+        // A gap after the newest one may hide later views that both went through.
+        guard common.allSatisfy({ past.contains($0.epoch) }),
+            left.showsSuccessor(of: newest.epoch), right.showsSuccessor(of: newest.epoch)
+        else {
             self = .unknown
             return
         }
@@ -71,9 +78,6 @@ enum Fork: Hashable, Sendable {
 struct Lineage: Hashable, Sendable {
     var views: [LineageView]
     var head: UInt64
-
-    /// Whether the first view of all is among them.
-    var isComplete: Bool { views.contains { $0.index == 1 } || views.isEmpty }
 
     /// The views that both histories contain.
     func common(with other: Lineage) -> [LineageView] {
@@ -99,10 +103,10 @@ struct Lineage: Hashable, Sendable {
         until(position.epoch).map { position.index <= $0 } ?? false
     }
 
-    /// The view and all it descends from, as far as they are on record.
-    func past(of epoch: Epoch) -> Set<Epoch> {
-        var past: Set<Epoch> = [epoch]
-        var open = [epoch]
+    /// The views and all they descend from, as far as they are on record.
+    func past(of epochs: [Epoch]) -> Set<Epoch> {
+        var past: Set<Epoch> = Set(epochs)
+        var open = epochs
         while let next = open.popLast() {
             for parent in views.last(where: { $0.epoch == next })?.parents ?? []
             where past.insert(parent).inserted {

@@ -67,6 +67,8 @@ struct MergeRecord: Hashable, Sendable {
     var isComplete: Bool
     /// For the state machine.
     var patch: [UInt8]
+    /// The nodes that the losing branch was missing.
+    var absences: Absences = Absences()
 
     /// Whether the branch's history up to ``head`` contains an entry.
     func covers(_ position: Position) -> Bool {
@@ -76,11 +78,12 @@ struct MergeRecord: Hashable, Sendable {
 
 // Fields in written order, little-endian: winner 16 · loser 16 · fork 24 · head 24 · views · buried ·
 // estranged · origins · commands: count, then position 24 · outcome u8 · command ·
-// isComplete u8 · patch as a blob.
+// isComplete u8 · patch as a blob · absences, if any.
 extension MergeRecord: WireValue {
     func encode(into writer: inout ByteWriter) {
         writer.put(winner, loser, fork, head, views, buried, estranged, origins, commands)
         writer.put(isComplete, patch)
+        absences.append(to: &writer)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
@@ -94,6 +97,7 @@ extension MergeRecord: WireValue {
         commands = try reader.take(atMost: ConsensusLimits.mergedCommands)
         isComplete = try reader.take()
         patch = try reader.readBlob(limit: ConsensusLimits.mergeBytes)
+        absences = try Absences(endOf: &reader)
     }
 }
 

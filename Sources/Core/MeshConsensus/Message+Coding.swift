@@ -295,6 +295,7 @@ extension Message.Branch: WireValue {
     func encode(into writer: inout ByteWriter) {
         writer.put(nonce, echoed, epoch, head, members, views, buried, estranged, origins)
         writer.put(commands, isComplete, base, state)
+        absences.append(to: &writer)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
@@ -307,6 +308,7 @@ extension Message.Branch: WireValue {
         commands = try reader.take(atMost: ConsensusLimits.mergedCommands)
         (isComplete, base) = try (reader.take(), reader.take())
         state = try reader.readBlob(limit: ConsensusLimits.snapshotBytes)
+        absences = try Absences(endOf: &reader)
     }
 }
 

@@ -247,7 +247,7 @@ extension Message {
         var epoch: Epoch
         var head: Position
         var members: [Member]
-        /// The views that the winner does not have, the present one last.
+        /// The views of its history, the present one last.
         var views: [LineageView]
         /// Tags of processes that left for good, ascending.
         var buried: [UInt64]
@@ -264,6 +264,7 @@ extension Message {
         var base: State?
         /// The state at `head`.
         var state: [UInt8]
+        var absences: Absences = Absences()
 
         /// About how many bytes it takes.
         var byteCount: Int {
@@ -271,7 +272,8 @@ extension Message {
                 $0 + $1.command.payload.count + Command.overheadBytes + 25
             }
             return 512 + state.count + (base?.bytes.count ?? 0) + payloads + members.count * 73
-                + views.count * (64 + 8 * members.count) + origins.count * 128
+                + views.count * (64 + 8 * members.count) + origins.count * 128 + absences.records
+                .count * 49
         }
 
         struct State: Hashable, Sendable {

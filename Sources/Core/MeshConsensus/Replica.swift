@@ -15,6 +15,7 @@ struct Replica: Sendable {
     var tombstones: [UInt64] = []
     /// Members lost without leaving, ascending.
     var estranged: [ProcessID] = []
+    var absences: Absences = Absences()
     var applied: Position
     var appliedHash: Digest
     /// The last entry of the newest committed primary view.
@@ -107,12 +108,15 @@ struct Replica: Sendable {
             !next.contains($0) && !estranged.contains($0)
         }
         view = next
-        estranged += lost
+        estranged = (estranged + lost).filter { !next.departed.contains($0) }
         settleEstranged(limits)
         if let old, let place = lineage.lastIndex(where: { $0.epoch == old.epoch }) {
             lineage[place].until = entry.position.index - 1
         }
-        lineage = lineage.suffix(limits.views - 1) + [LineageView(next, entry: entry)]
+        // The absences that this view ends still count, because a merge entry may follow it.
+        lineage.append(LineageView(next, entry: entry))
+        lineage = lineage.trimmed(toNewest: limits.views, keeping: absences)
+        absences.update(from: old, to: next, limit: limits.absences)
         origins.trimAbsent(next)
         machine.install(next, departed: next.departed, at: entry.position)
     }
@@ -127,7 +131,11 @@ struct Replica: Sendable {
     private mutating func bury(_ tags: [UInt64], _ limits: RetentionLimits) {
         let new = tags.filter { !isBuried($0) }
         guard !new.isEmpty else { return }
-        // The cap drops the lowest tags: arbitrary, but the same everywhere.
+        // Each new tag displaces the next higher one. Tags are hashes, so the recent ones mostly stay.
+        for tag in new where tombstones.count + new.count > limits.tombstones && !tombstones.isEmpty
+        {
+            tombstones.remove(at: tombstones.partitionPoint { $0 > tag } % tombstones.count)
+        }
         tombstones = (tombstones + new).sorted().suffix(limits.tombstones)
     }
 
@@ -145,7 +153,8 @@ struct Replica: Sendable {
                 lineage.insert(view, at: max(lineage.count - 1, 0))
             }
         }
-        lineage = lineage.suffix(limits.views)
+        absences.add(record.absences.records, unlessIn: view, limit: limits.absences)
+        lineage = lineage.trimmed(toNewest: limits.views, keeping: absences)
         bury(record.buried.filter { tag in view?.member(tag: tag) == nil }, limits)
         let lost = record.estranged.filter { !estranged.contains($0) }
         estranged += lost
@@ -161,7 +170,7 @@ struct Replica: Sendable {
 /// The canonical bytes of a replica: what a snapshot carries and what two replicas compare.
 ///
 /// version u8 (1) · genesis 32 · applied 24 · hash 32 · primaryEnd 24 · view · lineage · tombstones ·
-/// estranged · origins · unconfirmed · machine as a blob of u32 length.
+/// estranged · origins · unconfirmed · machine as a blob of u32 length · absences, if any.
 extension Replica {
     func snapshot(genesis: Digest) -> [UInt8] {
         var writer = ByteWriter(capacity: 4096)
@@ -170,6 +179,7 @@ extension Replica {
         let state = machine.snapshot()
         writer.write(UInt32(state.count))
         writer.write(state)
+        absences.append(to: &writer)
         return writer.bytes
     }
 
@@ -194,6 +204,7 @@ extension Replica {
         }
         let state = try reader.readSpan(Int(length))
         try self.machine.restore(from: state)
+        absences = try Absences(endOf: &reader)
         try reader.finish()
     }
 }

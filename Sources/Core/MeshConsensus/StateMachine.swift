@@ -50,6 +50,8 @@ package struct LosingBranch: Sendable {
     /// Its commands since the fork that the winner did not run, in their order, as far as its log
     /// still had them.
     package var commands: [BranchCommand]
+    /// Which entries of each branch the other contains.
+    package var history: SharedHistory = SharedHistory()
 
     /// A command and what it gave.
     package struct BranchCommand: Sendable {

@@ -91,9 +91,12 @@ package enum ConsensusLimits {
     /// Bytes of results that a losing branch hands over.
     package static let mergedResultBytes = 3 << 20
     /// Views of the lineage that are kept.
-    package static let lineage = RetentionLimits.standard.views
+    package static let lineage = RetentionLimits.standard.views + absenceViews
     /// Views of the lineage that a merge offer tells.
-    package static let offeredLineage = RetentionLimits.standard.offeredViews
+    package static let offeredLineage = RetentionLimits.standard.offeredViews + absenceViews
+    /// Views that both of these keep for absent nodes.
+    private static let absenceViews: Int =
+        RetentionLimits.standard.absences * [LineageView].viewsPerAbsence
     /// Tags of processes that left or were removed.
     package static let tombstones = RetentionLimits.standard.tombstones
     /// Processes lost without leaving.

@@ -314,12 +314,13 @@ struct CatchUp: Sendable {
                     replica.applied.epoch > applied.epoch && holdsAllCommitted(inbound, context)
                 return isFork || protected != .zero ? [.diverge(isFork: isFork)] : []
             }
-            // What is older than the lineage's record is older than any split that is still open.
+            // A history that has all committed entries also has those whose views it has forgotten.
             let isContinued: Bool =
                 protected != .zero
                 ? history.covers(protected)
                 : applied == .zero || history.covers(applied)
-                    || applied.epoch < replica.lineage.first?.epoch ?? .zero
+                    || history.mayHaveForgotten(applied.epoch)
+                        && holdsAllCommitted(inbound, context)
             guard isContinued else {
                 return [.diverge(isFork: holdsAllCommitted(inbound, context))]
             }

@@ -36,7 +36,10 @@ struct Negotiation: Sendable {
             commit: context.log.commit,
             primaryEnd: context.log.replica.primaryEnd,
             members: view.members,
-            lineage: context.log.replica.lineage.suffix(context.log.retention.offeredViews)
+            lineage: context.log.replica.lineage.trimmed(
+                toNewest: context.log.retention.offeredViews,
+                keeping: context.log.replica.absences
+            )
         )
     }
 

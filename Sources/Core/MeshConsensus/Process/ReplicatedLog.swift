@@ -241,9 +241,9 @@ struct ReplicatedLog: Sendable {
         }
         if case .view(let next) = entry.body, replica.losesMembers(next) {
             checkpoints.append(replica)
-            if checkpoints.count > retention.checkpoints { checkpoints.removeFirst() }
         }
         let effect: Replica.Effect = replica.apply(entry, within: retention, verify: verify)
+        checkpoints.trim(to: retention.checkpoints, for: replica)
         if case .noop = entry.body, case .command(let command, _) = effect {
             chain.markConfirming(entry.position.index, command)
         }

@@ -7,13 +7,14 @@ import MeshWire
 /// Compares three states: where the branches parted, the winner's and the loser's. What only the
 /// loser changed is applied, what can be joined is joined, and the rest stays the winner's and is
 /// listed as a conflict. For a process of the losing view its own branch is the authority on where it
-/// takes part. Without the common state every difference is a conflict.
+/// takes part. Without the common state, ``RevisionComparison`` tells who changed what.
 struct RoomMerge {
     let base: RoomState?
     let ours: RoomState
     let theirs: RoomState
     /// The members of the losing view.
     let members: [ProcessID]
+    private let revisions: RevisionComparison
     private(set) var patch = RoomPatch()
     /// What became of each value that the loser changed.
     private var fates: [Slot: MergeOutcome] = [:]
@@ -39,6 +40,7 @@ struct RoomMerge {
         self.ours = ours
         self.theirs = theirs
         members = branch.members.sorted()
+        revisions = RevisionComparison(history: branch.history)
         for command in branch.commands.map(\.command) {
             switch try? RoomCommand(type: command.type, payload: command.payload) {
             case .delete(let key, _): deleted.insert(Slot(command.session, key))
@@ -78,19 +80,23 @@ struct RoomMerge {
         // First what ends, since that frees its slot for what comes.
         for session in ours.sessions where theirs.session(session.id) == nil {
             // Nobody there knew it, or they ended it.
-            guard let before = base?.session(session.id) else { continue }
+            let before: RoomSession? = base?.session(session.id)
+            let ending: RevisionComparison.Ending = ending(of: session, missingOn: .loser)
+            guard ending != .neverKnewIt else { continue }
             // These participants saw the session end, and do not return with it.
             var changes: RoomPatch.Session = RoomPatch.Session(id: session.id)
             changes.left = session.participants
-                .filter { isTheirs($0.process) && before.participant($0.id) != nil }
+                .filter {
+                    isTheirs($0.process) && (base == nil || before?.participant($0.id) != nil)
+                }
                 .map { .init(participant: $0.id, isRemoval: false) }
             let remains: Bool = changes.isEmpty || changes.left.count < session.participants.count
-            if session.differs(from: before), remains {
+            if ending == .contested, remains {
                 surfaceEnding(of: session, isKept: true)
                 if !changes.isEmpty { departures.append(changes) }
             } else {
                 patch.ended.append(session.id)
-                listChangedValues(of: session)
+                if ending == .contested { listChangedValues(of: session) }
             }
         }
         for session in theirs.sessions {
@@ -103,13 +109,25 @@ struct RoomMerge {
         patch.sessions += departures
     }
 
+    /// What the branch that lacks a session did with it.
+    private func ending(
+        of session: RoomSession,
+        missingOn side: SharedHistory.Side
+    ) -> RevisionComparison.Ending {
+        guard let base else { return revisions.ending(of: session, missingOn: side) }
+        guard let before = base.session(session.id) else { return .neverKnewIt }
+        return session.differs(from: before) ? .contested : .endedIt
+    }
+
     /// A session that the winner lacks: it ended it, or never had it.
     private mutating func bring(_ session: RoomSession) {
-        let before = base?.session(session.id)
-        if let before, !session.differs(from: before) { return }
+        let ending: RevisionComparison.Ending = ending(of: session, missingOn: .winner)
+        guard ending != .endedIt else { return }
         if let holder = ours.session(inSlot: session.slot), !patch.ended.contains(holder.id) {
             // One session has the slot, and it is the winner's (`40-groupactivities.md` §3.1).
-            if before == nil, holder.activity.isSameActivity(as: session.activity) {
+            if base?.session(session.id) == nil,
+                holder.activity.isSameActivity(as: session.activity)
+            {
                 fold(session, into: holder)
             } else {
                 drop(session, kept: .init(holder.activity))
@@ -121,7 +139,7 @@ struct RoomMerge {
         guard others.count < Limits.sessions,
             others.reduce(session.byteCount, { $0 + $1.byteCount }) <= SessionLimits.stateBytes
         else { return drop(session, kept: .init(nil)) }
-        if before != nil { surfaceEnding(of: session, isKept: false) }
+        if ending == .contested { surfaceEnding(of: session, isKept: false) }
         var session: RoomSession = session
         session.keep(session.participants.filter { !isOurs($0.process) })
         patch.started.append(session)
@@ -254,17 +272,14 @@ struct RoomMerge {
         _ changes: inout RoomPatch.Session
     ) {
         var keys = session.values.entries.map(\.key)
-        let former: [String] =
-            base == nil
-            ? mine.values.entries.map(\.key).filter { deleted.contains(Slot(session.id, $0)) }
-            : (before?.values.entries ?? []).map(\.key)
+        let former: [String] = ((base == nil ? mine : before)?.values.entries ?? []).map(\.key)
         keys += former.filter { session.values[$0] == nil }
         for key in keys {
             let theirs = session.values[key]
             let ours = mine.values[key]
             let slot = Slot(session.id, key)
             guard base != nil else {
-                mergeUnknown(key, theirs, ours, slot, mine.id, &changes)
+                mergeWithoutBase(key, of: session, into: mine, &changes)
                 continue
             }
             let old = before?.values[key]
@@ -296,26 +311,42 @@ struct RoomMerge {
         bound(&changes, of: mine, session.id)
     }
 
-    /// Nobody has the common state any more.
-    private mutating func mergeUnknown(
+    /// Merges one value when neither branch has kept the state at the fork.
+    private mutating func mergeWithoutBase(
         _ key: String,
-        _ theirs: StoredValue?,
-        _ ours: StoredValue?,
-        _ slot: Slot,
-        _ session: SessionID,
+        of session: RoomSession,
+        into mine: RoomSession,
         _ changes: inout RoomPatch.Session
     ) {
-        guard ours?.content != theirs?.content else {
+        let slot: Slot = Slot(session.id, key)
+        let (ours, theirs): (StoredValue?, StoredValue?) = (mine.values[key], session.values[key])
+        // A session that is folded into another one never had that one's values.
+        guard theirs != nil || session.id == mine.id else { return }
+        // Equal sums can come from different additions.
+        guard ours?.content != theirs?.content || ours != theirs && incremented.contains(slot)
+        else {
             fates[slot] = .joined
             return
         }
-        guard let ours else {
+        var verdict: RevisionComparison.Verdict = revisions.compare(
+            winner: ours,
+            loser: theirs,
+            isSameSession: session.startedAt == mine.startedAt
+        )
+        if theirs == nil, verdict == .keepWinners, deleted.contains(slot) { verdict = .conflict }
+        switch verdict {
+        case .keepWinners: break
+        case .takeLosers:
             changes.values.append(.init(key: key, theirs))
             fates[slot] = .applied
-            return
+        case .undecided where ours == nil:
+            changes.values.append(.init(key: key, theirs))
+            fates[slot] = .applied
+            list(mine.id, key, nil, kept: theirs, lost: nil)
+        case .undecided, .conflict:
+            fates[slot] = .conflict
+            list(mine.id, key, nil, kept: ours, lost: theirs)
         }
-        fates[slot] = .conflict
-        list(session, key, nil, kept: ours, lost: theirs)
     }
 
     private mutating func list(

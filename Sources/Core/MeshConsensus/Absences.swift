@@ -1,0 +1,56 @@
+import MeshWire
+
+/// The nodes that are out of the view and may return with a history of their own.
+///
+/// A history keeps the views around the start of each absence, so that a merge finds the fork however
+/// many views have passed since.
+struct Absences: Hashable, Sendable {
+    struct Record: Hashable, Sendable {
+        let node: NodeID
+        /// The first view without the node.
+        let since: Epoch
+        /// Whether the node has a disk, and so keeps its history when its process ends.
+        let isDurable: Bool
+    }
+
+    /// Sorted by node.
+    private(set) var records: [Record] = []
+
+    /// Records the nodes that a new view loses, and forgets those that it lists.
+    mutating func update(from old: View?, to next: View, limit: Int) {
+        let lost: [Record] = (old?.members ?? []).map(\.process)
+            .filter { $0.isDurable || !next.departed.contains($0) }
+            .map { Record(node: $0.nodeID, since: next.epoch, isDurable: $0.isDurable) }
+        add(lost, unlessIn: next, limit: limit)
+    }
+
+    /// Keeps the latest absence of each node; over the limit, those without disks and the oldest go first.
+    mutating func add(_ others: [Record], unlessIn view: View?, limit: Int) {
+        var known: Set<NodeID> = Set((view?.members ?? []).map(\.process.nodeID))
+        let latest: [Record] = (records + others)
+            .sorted { ($0.since, $0.node) > ($1.since, $1.node) }
+            .filter { known.insert($0.node).inserted }
+        records = (latest.filter(\.isDurable) + latest.filter { !$0.isDurable }).prefix(limit)
+            .sorted { $0.node < $1.node }
+    }
+}
+
+// The records end their snapshot, entry or message, and take no bytes if there are none. What earlier
+// versions stored therefore reads as having none.
+extension Absences {
+    func append(to writer: inout ByteWriter) { if !records.isEmpty { writer.put(records) } }
+
+    init(endOf reader: inout ByteReader) throws(WireError) {
+        guard reader.remaining > 0 else { return }
+        records = try reader.take(atMost: RetentionLimits.standard.absences) { $0.node < $1.node }
+        guard !records.isEmpty else { throw .invalid(at: reader.offset) }
+    }
+}
+
+extension Absences.Record: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(node, since, isDurable) }
+
+    init(reading reader: inout ByteReader) throws(WireError) {
+        (node, since, isDurable) = try (reader.take(), reader.take(), reader.take())
+    }
+}

@@ -1,0 +1,91 @@
+import MeshWire
+
+// A history forgets most of its old views. A view whose parents were dropped names its nearest remaining
+// ancestors instead, and marks the gap by one more parent without a proposer.
+
+extension LineageView {
+    /// The highest counter among the forgotten views between this view and its parents, if there are any.
+    var gap: UInt64? { parents.first { $0.proposer == 0 }?.counter }
+}
+
+extension [LineageView] {
+    /// The most views that are kept for one absence.
+    ///
+    /// They are the first view without the node, the next one, and those before, because the node may
+    /// not have stored the last views that list it.
+    static var viewsPerAbsence: Int { 6 }
+
+    /// Returns the newest `count` views and those around the start of each absence.
+    func trimmed(toNewest count: Int, keeping absences: Absences) -> [LineageView] {
+        guard self.count > count else { return self }
+        var parents: [Epoch: [Epoch]] = [:]
+        for view in self { parents[view.epoch] = view.parents }
+        var kept: Set<Epoch> = Set(suffix(count).map(\.epoch))
+        for since in Set(absences.records.map(\.since)) {
+            kept.formUnion(surroundings(of: since, parents: parents))
+        }
+        // A view's epoch is higher than its parents', so each parent is resolved before its children.
+        var replacements: [Epoch: [Epoch]] = [:]
+        for view in sorted(by: { $0.epoch < $1.epoch }) where !kept.contains(view.epoch) {
+            let gap: Epoch = Epoch(counter: view.epoch.counter, proposer: 0)
+            replacements[view.epoch] = Self.resolve(view.parents + [gap], replacements, kept)
+        }
+        return filter { kept.contains($0.epoch) }.map { view in
+            guard view.parents.contains(where: { replacements[$0] != nil }) else { return view }
+            var view: LineageView = view
+            view.parents = Self.resolve(view.parents, replacements, kept)
+            return view
+        }
+    }
+
+    private func surroundings(of epoch: Epoch, parents: [Epoch: [Epoch]]) -> [Epoch] {
+        var (found, next): ([Epoch], Int) = ([epoch], 0)
+        while next < found.count, found.count < Self.viewsPerAbsence - 1 {
+            let earlier: [Epoch] = parents[found[next]] ?? []
+            found += earlier.filter { parents[$0] != nil && !found.contains($0) }
+            next += 1
+        }
+        let child: Epoch? = lazy.filter { $0.parents.contains(epoch) }.map(\.epoch).min()
+        return found.prefix(Self.viewsPerAbsence - 1) + [child ?? epoch]
+    }
+
+    /// Replaces dropped parents by their remaining ancestors, and unites the marks of gaps.
+    private static func resolve(
+        _ parents: [Epoch],
+        _ replacements: [Epoch: [Epoch]],
+        _ kept: Set<Epoch>
+    ) -> [Epoch] {
+        let all: [Epoch] = parents.flatMap { replacements[$0] ?? [$0] }
+        let gap: Epoch? = all.filter { $0.proposer == 0 }.max()
+        let ancestors: [Epoch] = Set(all).intersection(kept).sorted()
+        return (gap.map { [$0] } ?? []) + ancestors.suffix(ConsensusLimits.parents - 1)
+    }
+}
+
+extension Lineage {
+    /// Whether no view of the history was forgotten.
+    var isComplete: Bool { views.allSatisfy { $0.gap == nil } }
+
+    /// Whether the history may contain a view that it does not list.
+    func mayHaveForgotten(_ epoch: Epoch) -> Bool {
+        until(epoch) == nil && views.contains { $0.gap.map { epoch.counter <= $0 } == true }
+    }
+
+    /// Whether the history shows how it went on after a view, rather than a gap.
+    func showsSuccessor(of epoch: Epoch) -> Bool {
+        let children: [LineageView] = views.filter { $0.parents.contains(epoch) }
+        return children.isEmpty
+            || children.contains { $0.gap == nil || $0.index &- 1 == until(epoch) }
+    }
+
+    /// Returns the history with those of its forgotten views that `other` lists before a shared one.
+    func filled(from other: Lineage) -> Lineage {
+        guard !isComplete else { return self }
+        let shared: Set<Epoch> = other.past(of: other.common(with: self).map(\.epoch))
+        let listed: Set<Epoch> = Set(views.map(\.epoch))
+        let forgotten: [LineageView] = other.views.filter {
+            shared.contains($0.epoch) && !listed.contains($0.epoch)
+        }
+        return Lineage(views: forgotten + views, head: head)
+    }
+}

@@ -1,0 +1,36 @@
+package import MeshWire
+
+/// What two merging branches know of each other's entries, for a merge without the state at the fork.
+package struct SharedHistory: Sendable {
+    package enum Side: Sendable { case winner, loser }
+
+    /// The last entry that both branches contain, if it is known.
+    package let fork: Position?
+    private let winner: Lineage?
+    private let loser: Lineage?
+
+    /// A history of which nothing is known.
+    package init() { (fork, winner, loser) = (nil, nil, nil) }
+
+    init(winner: Lineage, loser: Lineage, fork: Fork) {
+        (self.winner, self.loser) = (winner.filled(from: loser), loser.filled(from: winner))
+        self.fork = fork == .unknown ? nil : fork.position
+    }
+
+    /// Returns whether a branch contains an entry of the other one, or `nil` if it has forgotten that.
+    package func contains(_ position: Position, on side: Side) -> Bool? {
+        let (own, other): (Lineage?, Lineage?) = side == .winner ? (winner, loser) : (loser, winner)
+        guard let own, let other else { return nil }
+        guard own.mayHaveForgotten(position.epoch) else { return own.covers(position) }
+        guard let fork else { return nil }
+        // A view that only the other branch lists is not before the fork, or it would have been filled in.
+        return position > fork || other.until(position.epoch) != nil ? false : nil
+    }
+
+    /// Returns whether an entry may be a merge, which repeats changes that were first made elsewhere.
+    package func isMerge(_ position: Position, on side: Side) -> Bool {
+        (side == .winner ? winner : loser)?.views.contains {
+            $0.epoch == position.epoch && $0.index &+ 1 == position.index && $0.parents.count > 1
+        } == true
+    }
+}

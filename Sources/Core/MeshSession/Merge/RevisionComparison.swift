@@ -1,0 +1,69 @@
+import MeshConsensus
+import MeshWire
+
+/// Tells from revisions which branch changed a value or a session, when the state at the fork is gone.
+///
+/// A value that both histories contain is unchanged, so whatever the other branch has in its place is newer.
+struct RevisionComparison {
+    enum Verdict {
+        /// The loser has not changed the value, or the winner has seen its change.
+        case keepWinners
+        /// The same for the winner.
+        case takeLosers
+        /// Both have changed it.
+        case conflict
+        /// Only one branch has the value, and it is unknown whether the other deleted it.
+        case undecided
+    }
+
+    let history: SharedHistory
+
+    /// Compares two different values; `isSameSession` says that one entry started both their sessions.
+    func compare(winner: StoredValue?, loser: StoredValue?, isSameSession: Bool) -> Verdict {
+        func isKnown(_ value: StoredValue, to side: SharedHistory.Side) -> Bool? {
+            guard let known = history.contains(value.version, on: side) else {
+                // In one session, revisions only rise, so an old one precedes the fork.
+                return isSameSession && history.fork != nil ? true : nil
+            }
+            // A merge gives a new revision to a value that the other branch may have had.
+            let isCopy: Bool = history.isMerge(
+                value.version,
+                on: side == .winner ? .loser : .winner
+            )
+            return !known && isCopy && history.fork != .zero ? nil : known
+        }
+        switch (winner, loser) {
+        case (nil, nil): return .keepWinners
+        case (let winner?, nil):
+            return isKnown(winner, to: .loser).map { $0 ? .takeLosers : .keepWinners } ?? .undecided
+        case (nil, let loser?):
+            return isKnown(loser, to: .winner).map { $0 ? .keepWinners : .takeLosers } ?? .undecided
+        case (let winner?, let loser?):
+            switch (isKnown(winner, to: .loser) == true, isKnown(loser, to: .winner) == true) {
+            case (true, false): return .takeLosers
+            case (false, true): return .keepWinners
+            default: return .conflict
+            }
+        }
+    }
+
+    /// What a branch that lacks a session did with it.
+    enum Ending {
+        case neverKnewIt
+        /// It ended the session, and the other branch has not used it since.
+        case endedIt
+        /// It ended a session that the other branch used afterwards, or that cannot be ruled out.
+        case contested
+    }
+
+    func ending(of session: RoomSession, missingOn side: SharedHistory.Side) -> Ending {
+        guard history.contains(session.startedAt, on: side) != false else { return .neverKnewIt }
+        let changes: [Position] =
+            [session.startedAt] + session.values.entries.map(\.value.version)
+            + session.participants.map(\.joinedAt) + session.log.entries.map(\.position)
+        // Attachments have no revisions.
+        let isUnused: Bool =
+            session.journal.isEmpty && changes.allSatisfy { history.contains($0, on: side) == true }
+        return isUnused ? .endedIt : .contested
+    }
+}

@@ -1,0 +1,74 @@
+import MeshWire
+import Testing
+
+@testable import MeshConsensus
+
+@Suite("Histories that forget views")
+struct LineageGapTests {
+    /// Views of ten entries each, with these counters; those above `fork` have another proposer.
+    private func history(
+        _ counters: ClosedRange<UInt64>,
+        fork: UInt64 = .max,
+        newest: Int,
+        absentSince: [UInt64] = []
+    ) -> Lineage {
+        func epoch(_ counter: UInt64) -> Epoch {
+            Epoch(counter: counter, proposer: counter > fork ? 2 : 1)
+        }
+        let views = counters.map {
+            LineageView(
+                epoch: epoch($0),
+                index: $0 * 10 - 9,
+                hash: .zero,
+                until: $0 == counters.upperBound ? .max : $0 * 10,
+                parents: $0 == 1 ? [] : [epoch($0 - 1)],
+                tags: []
+            )
+        }
+        var absences = Absences()
+        let records = absentSince.map {
+            Absences.Record(node: NodeID(words: ($0, 0, 0, 0)), since: epoch($0), isDurable: true)
+        }
+        absences.add(records, unlessIn: nil, limit: 64)
+        return Lineage(
+            views: views.trimmed(toNewest: newest, keeping: absences),
+            head: counters.upperBound * 10
+        )
+    }
+
+    private func position(_ counter: UInt64, proposer: UInt64 = 1) -> Position {
+        Position(epoch: Epoch(counter: counter, proposer: proposer), index: counter * 10)
+    }
+
+    @Test(
+        "the fork is found after any number of views, also if the absent node missed its last ones"
+    )
+    func fork() {
+        let room = history(1...500, newest: 4, absentSince: [11, 51])
+        #expect(room.views.count == 16)
+        for last: UInt64 in 47...50 {
+            let laptop = history(1...300, fork: last, newest: 4, absentSince: [11, last + 1])
+            #expect(Fork(room, laptop) == .at(position(last)))
+            #expect(Fork(laptop, room) == .at(position(last)))
+        }
+    }
+
+    @Test("the views that are kept for another node do not pass for the fork")
+    func olderViews() {
+        let room = history(1...500, newest: 4, absentSince: [11])
+        let laptop = history(1...60, fork: 50, newest: 128)
+        #expect(Fork(room, laptop) == .unknown)
+        let shared = SharedHistory(winner: room, loser: laptop, fork: .unknown)
+        #expect(shared.contains(position(3), on: .winner) == true)
+        #expect(shared.contains(position(40), on: .winner) == nil)
+        #expect(shared.contains(position(499), on: .loser) == false)
+    }
+
+    @Test("a first view that is kept does not make a history complete")
+    func firstView() {
+        let room = history(1...500, newest: 4, absentSince: [2])
+        #expect(!room.isComplete)
+        #expect(Fork(room, history(1...2, fork: 0, newest: 4)) == .unknown)
+        #expect(Fork(history(1...3, newest: 4), history(1...2, fork: 0, newest: 4)) == .genesis)
+    }
+}
