@@ -10,6 +10,8 @@ struct Candidate: Sendable {
         case abandon
         /// Abandon for lack of a quorum.
         case backOff
+        /// Abandon, because all that were asked have promised and are still too few.
+        case tooFew
         /// Abandon, because a member still hears the leader.
         case yield
         /// A later primary view goes on without this process.
@@ -185,7 +187,8 @@ struct Candidate: Sendable {
                 || quorum != nil && !proposal.awaits($0)
         }) {
             guard context.log.isPromiseStored else { return .wait }
-            return quorum.map { chooseLog(of: $0, &context) } ?? .backOff
+            return quorum.map { chooseLog(of: $0, &context) }
+                ?? (missing.isEmpty ? .tooFew : .backOff)
         }
         let dropped: [ProcessID] = silent.filter { !proposal.outside.contains($0) }
         if !dropped.isEmpty {

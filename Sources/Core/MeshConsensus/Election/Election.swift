@@ -9,6 +9,8 @@ struct Election: Sendable {
         /// This process promised another's epoch, so a lower view cannot take it in.
         case stopInstalling
         case abandoned
+        /// A campaign with the same processes would fail again.
+        case foundTooFew
         case rejoin(via: ProcessID)
         case lead(Message.Install, Proposal)
     }
@@ -168,6 +170,7 @@ struct Election: Sendable {
         case .abandon:
             cancel()
             return [.abandoned]
+        case .tooFew: return run(.backOff, &context) + [.foundTooFew]
         case .backOff:
             failures = min(failures + 1, 5)
             (candidate, campaignAt) = (nil, context.now + Timeout.electionBackOff * (1 << failures))

@@ -84,6 +84,8 @@ struct Joiner: Sendable {
         _ context: inout Context
     ) { catchUp = CatchUp(from: leader, target: install, &context) }
 
+    mutating func didFindTooFew(now: Instant) { recovery?.didFindTooFew(now: now) }
+
     mutating func stopCatchUp() { catchUp = nil }
 
     /// Stops asking, because the old view has a quorum again.

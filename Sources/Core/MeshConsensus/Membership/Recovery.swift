@@ -13,6 +13,10 @@ struct Recovery: Sendable {
     private(set) var nextCampaign: Instant
     /// When to go on without a quorum, if the policy allows that.
     private let deadline: Instant
+    /// The tags of the processes that were reachable when a campaign was last due.
+    private var asked: [UInt64] = []
+    /// When they are asked again after they turned out to be too few, and the pause until then.
+    private var retry: (time: Instant, pause: Duration)?
 
     init(in view: View, within window: Duration, _ context: Context) {
         protected =
@@ -32,6 +36,16 @@ struct Recovery: Sendable {
 
     mutating func didRestore() { protected = .zero }
 
+    /// Spaces out the campaigns with the same processes, because each promise is a write to every disk.
+    mutating func didFindTooFew(now: Instant) {
+        let pauses: ClosedRange<Duration> = Timeout.futileCampaign
+        let pause: Duration = min(
+            retry.map { $0.pause * 2 } ?? pauses.lowerBound,
+            pauses.upperBound
+        )
+        retry = (now + pause, pause)
+    }
+
     /// Returns the members to campaign with, if a campaign is due and could succeed.
     mutating func tick(isIdle: Bool, prefersQuorum: Bool, _ context: inout Context) -> [Member]? {
         guard nextCampaign <= context.now else { return nil }
@@ -40,8 +54,11 @@ struct Recovery: Sendable {
         let reachable: [ProcessID] = context.peers.all.filter(\.isReachable).map(\.process).filter {
             !context.log.replica.isBuried($0.tag)
         }
+        let tags: [UInt64] = reachable.map(\.tag)
+        if exchange(&asked, with: tags) != tags { retry = nil }
+        if context.log.needsMajority, let retry, context.now < retry.time { return nil }
         let needsQuorum: Bool = context.log.needsMajority || prefersQuorum
-        guard isIdle, !needsQuorum || Quorum.isPossible(with: reachable.map(\.tag), context) else {
+        guard isIdle, !needsQuorum || Quorum.isPossible(with: tags, context) else {
             return nil
         }
         // After a divergence the others would only be left out again, and wait for a view that omits them.

@@ -190,6 +190,8 @@ struct Timeout: Sendable {
     /// How long a restarted process looks for the others before its first campaign.
     static let discovery: Duration = .milliseconds(300)
     static let recoveryRetry: ClosedRange<Duration> = .milliseconds(40)...(.milliseconds(160))
+    /// The first and the longest pause before it campaigns again with processes that were too few.
+    static let futileCampaign: ClosedRange<Duration> = .milliseconds(500)...(.seconds(60))
     /// A restarted process starts no branch while a snapshot arrives with pauses shorter than this.
     static let recoveryDownload: Duration = .seconds(1)
 }
