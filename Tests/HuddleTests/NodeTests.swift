@@ -42,7 +42,7 @@ extension Node {
     /// The addresses in the room file, once what is being written is.
     fileprivate func storedAddresses() async throws -> [SocketAddress]? {
         await storage.flush()
-        return try storage.load()?.addresses
+        return try storage.load(for: id)?.addresses
     }
 
     nonisolated var address: SocketAddress { SocketAddress(127, 0, 0, 1, port: port) }

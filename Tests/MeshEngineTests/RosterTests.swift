@@ -55,6 +55,38 @@ struct RosterTests {
         #expect(members(roster) == [0, 2, 3, 5, 8])
     }
 
+    @Test("a departure ends a membership, but not that of earlier guests or a later admission")
+    func departure() {
+        var roster = room()
+        roster.admit(keys[3].nodeID, as: .member, by: keys[1])
+        var unaware = roster
+        #expect(roster.resign(keys[1]) != nil)
+        #expect(members(roster) == [0, 2, 3] && roster.revoked.isEmpty)
+        unaware.admit(keys[1].nodeID, as: .member, by: keys[2], renews: true)
+        roster.merge(unaware)
+        #expect(members(roster) == [0, 1, 2, 3])
+    }
+
+    @Test("nobody can announce another member's departure")
+    func forgedDeparture() {
+        var roster = room()
+        roster.admit(keys[1].nodeID, as: .departure, by: keys[0], renews: true)
+        #expect(members(roster) == [0, 1, 2])
+    }
+
+    @Test("members can come and go more often than the roster has room for certificates")
+    func turnover() {
+        var roster = room()
+        for round in 0..<RosterUpdate.limit / 2 + 10 {
+            let guest = keys[3 + round % 70]
+            #expect(roster.admit(guest.nodeID, as: .member, by: keys[0]) != nil)
+            _ = roster.resign(guest)
+            roster.prune(keeping: [])
+        }
+        #expect(members(roster) == [0, 1, 2])
+        #expect(roster.serials.count == 3 + 64)
+    }
+
     @Test("only an admission that knows of the removal brings a key back")
     func readmission() {
         var roster = room()

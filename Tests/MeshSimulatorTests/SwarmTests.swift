@@ -46,7 +46,7 @@ import Testing
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
         let ofHosts: [Swarm.Class] = [
             .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp, .hungDisk,
-            .rollback,
+            .rollback, .returns,
         ]
         let uneven: [Swarm.Class] = [.orderedJitter, .slots]
         let ofTime: [Swarm.Class] = [.limits, .absence]

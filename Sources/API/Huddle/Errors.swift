@@ -122,7 +122,8 @@ extension JoinError: CustomStringConvertible {
         case .mistyped:
             "the code or link is mistyped; the invitation has not been used"
         case .notFound: "no invitation with that code was found on this network"
-        case .unconfirmed: "the code was not accepted: it is wrong, already used, or expired"
+        case .unconfirmed:
+            "the code was not accepted: it is wrong, already used or expired, or the answer was lost"
         case .incompatible(let theirs):
             "the peer uses protocol version \(theirs); this node uses version \(MessageType.version)"
         case .roomFull: "the room is full: the limit is \(Limits.members) members"
@@ -148,7 +149,7 @@ extension JoinError: CustomStringConvertible {
         case .notFound:
             "check that the invitation is still open; if multicast is blocked, use the link. "
                 + Self.firewallHint
-        case .unconfirmed: "ask a member for a new invitation"
+        case .unconfirmed: "check the code and try again, or ask a member for a new invitation"
         case .incompatible: "install the same version of Huddle on both machines"
         case .roomFull: "a member must leave first"
         case .unreachable:
@@ -169,7 +170,8 @@ extension JoinError: CustomStringConvertible {
         case .notFound:
             "check that the invitation is still open; if multicast is blocked, use the link or --at. "
                 + firewall
-        case .unconfirmed: "ask a member to create a new one with 'huddle invite'"
+        case .unconfirmed:
+            "check the code and try again, or ask a member to create a new one with 'huddle invite'"
         case .roomFull: "a member must run 'huddle leave' first"
         case .unreachable:
             "check that the invitation is still open, and the port with 'huddle status' on that machine. "

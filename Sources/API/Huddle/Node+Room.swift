@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshNet
@@ -67,9 +68,21 @@ extension Node {
                 commandHint: "run 'huddle leave'"
             )
         }
+        // A read shows whether this node has the majority now, rather than when it last heard the others.
+        if member != .zero, driver.engine.policy?.isMajority == true { try? await catchUp() }
         guard !Task.isCancelled else { throw .cancelled }
         let event: Event? = await perform(cancellation: .ignored) { .remove($0, member) }
         guard case .removed(_, let isDone)? = event else { throw abandoned }
+        guard isDone || !driver.engine.lacksMajority else {
+            throw HuddleError(
+                .refused,
+                "cannot remove \(member.shortFingerprint): this node is not with the room's majority",
+                hint:
+                    "remove it on a member that is, or adopt this side first if the others are gone for good",
+                commandHint:
+                    "remove it on a member that is, or run 'huddle adopt' first if the others are gone for good"
+            )
+        }
         guard isDone else {
             throw HuddleError(
                 .refused,
@@ -241,12 +254,12 @@ extension Node {
 
     /// Whether a room is stored that has had other members.
     package func hasSharedRoom() throws(HuddleError) -> Bool {
-        try storage.load()?.addresses.isEmpty == false
+        try storage.load(for: id)?.addresses.isEmpty == false
     }
 
     /// The name of the room that the next start can resume, if a readable one is stored.
     package func roomToResume() async -> String? {
         await storage.flush()
-        return (try? storage.load())?.name
+        return (try? storage.load(for: id))?.name
     }
 }

@@ -15,6 +15,11 @@ extension Node {
     /// Whether the node is in no room because a member removed it.
     package var isEvicted: Bool { lifeCycle.phase == .left(.evicted) }
 
+    /// Why the node is in no room, if its last one has rejected it; this outlasts a restart.
+    package var rejection: Rejection? {
+        lifeCycle.isInOrEnteringRoom ? nil : isEvicted ? .removed : storage.rejection
+    }
+
     /// Why the node's last room ended for it, until it looks for another one.
     package var roomExit: RoomExit? {
         if case .left(let exit) = lifeCycle.phase { exit } else { nil }

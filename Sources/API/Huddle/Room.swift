@@ -158,7 +158,8 @@ public struct Room: Sendable {
     /// The room's secret is replaced and all open invitations are closed. Other members apply the
     /// removal as soon as they hear of it. Only a new invitation brings the key back.
     ///
-    /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/refused`` for this node or an unknown key.
+    /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/refused`` for this node or an unknown key,
+    ///   and in a `majority` room if this node is not with the majority.
     public func remove(_ member: NodeID) async throws(HuddleError) {
         try await node.act(in: membership) { node throws(HuddleError) in
             try await node.remove(member)

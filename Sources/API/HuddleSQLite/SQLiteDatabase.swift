@@ -67,6 +67,8 @@ final class SQLiteDatabase: StateDatabase {
         }
     }
 
+    func refreshMark() { file.withLock { if $0?.isInPlace == true { $0?.refreshMark() } } }
+
     func setAside(_ path: String) -> String {
         close()
         return Self.moveAside(path)

@@ -93,6 +93,12 @@ final class StateFile {
         DispatchQueue.global().asyncAfter(deadline: nextMarkSync, execute: mark.sync)
     }
 
+    /// Keeps the database from passing for a copy after a backup has touched its mark.
+    func refreshMark() {
+        // After a failure the node only has to catch up before it votes again.
+        try? mark.refresh(writeCount)
+    }
+
     private var currentInodes: [UInt64?] { [path, path + "-wal", mark.path].map(inode) }
 
     private func replace(

@@ -17,6 +17,8 @@ package actor Daemon: LoopActor {
         package var onNotice: @Sendable (NoticeInfo) -> Void = { _ in }
         /// Called after a change with the offers that have arrived, and all that await a decision.
         package var onOffers: @Sendable ([OfferSummary], [OfferSummary]) -> Void = { _, _ in }
+        /// Describes the interfaces and hosts that the node was told to use, and that are not there yet.
+        package var missingNetwork: @Sendable () -> [String] = { [] }
         /// Called when a client asks the node to stop.
         package var onDown: @Sendable () -> Void = {}
 

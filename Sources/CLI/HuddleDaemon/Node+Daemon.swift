@@ -12,7 +12,7 @@ extension Node {
     }
 
     func requireRoom() throws(HuddleError) -> Room {
-        guard let room else { throw .noRoom }
+        guard let room else { throw rejection?.error ?? .noRoom }
         return room
     }
 

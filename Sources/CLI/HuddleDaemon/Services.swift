@@ -56,7 +56,7 @@ struct Services: Sendable {
         collectors = ChannelCollectors(node: node, sessions: sessions)
         status = StatusService(
             node: node,
-            version: configuration.version,
+            configuration: configuration,
             names: names,
             chat: chat,
             files: files,

@@ -37,7 +37,9 @@ package enum Command: Sendable {
     /// that its state is not replaced.
     indirect case join(RequestID, JoinTarget, at: [SocketAddress] = [], stored: [RoomID] = [])
     /// Leave the room gracefully: hand over, say so, forget the keys. Answered by `left`.
-    case leaveRoom(RequestID)
+    ///
+    /// `isFinal` also takes the node off the roster, so that only a new invitation brings it back.
+    case leaveRoom(RequestID, isFinal: Bool = false)
     /// A person says that the component in reach is the room's primary one from now on.
     case adoptPrimary
     /// Keep the shared clock synchronized until the room is left. Reported by `clock`.

@@ -57,8 +57,8 @@ extension Engine {
     }
 
     mutating func dialFailed(_ dial: DialID, _ failure: JoinFailure, now: Instant) {
-        // A peer may know of this node's removal, but not yet of its later admission.
-        if failure == .refused(.evicted), roster?.wasReadmitted(process.nodeID) == false {
+        // A node that is leaving for good is refused too, though nobody has removed it.
+        if failure == .refused(.evicted), roster?.departed.contains(process.nodeID) == false {
             return leftRoom(.evicted, now: now)
         }
         guard case .searching(var attempt) = membership, attempt.dials.contains(dial) else {

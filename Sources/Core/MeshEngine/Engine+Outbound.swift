@@ -25,7 +25,8 @@ extension Engine {
             dismissPrograms(now: now)
         case .join(let request, let target, let addresses, let stored):
             join(target, at: addresses, stored: stored, request: request, now: now)
-        case .leaveRoom(let request):
+        case .leaveRoom(let request, let isFinal):
+            if isFinal, membership.isMember { resign(now: now) }
             leave(request: request, now: now)
         case .openInvite(let request, let uses, let lifetime, let isForProgram):
             guard let slot = openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
@@ -46,6 +47,7 @@ extension Engine {
             consensus?.adoptPrimary(now: now)
             // This side now decides alone, so a pending removal has no vote to wait for.
             dismissal?.deadline = now
+            dismissal?.isAdopted = true
         case .synchronizeClock:
             playback.isClockRequested = true
             reviewPlayback(now: now)

@@ -67,5 +67,6 @@ package struct EngineConfiguration: Sendable {
         self.seed = seed
         self.hardwareAES = hardwareAES
         self.dataPort = dataPort
+        endpoint.reservesInvites = true
     }
 }

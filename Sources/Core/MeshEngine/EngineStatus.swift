@@ -72,7 +72,7 @@ extension Engine {
             relays: relays,
             versionMismatches: mismatches.recent,
             replacedAt: replacedAt,
-            openInvites: endpoint.openInvites.count,
+            openInvites: endpoint.inviteDetails.count,
             endpoint: endpoint.statistics,
             messages: messaging.statistics,
             discovery: discovery.statistics,

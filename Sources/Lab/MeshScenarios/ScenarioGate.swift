@@ -119,7 +119,8 @@ extension ScenarioRun {
         case .restart(let index):
             if world.nodes[index].process != nil { crash(index) }
             try start(index)
-        case .leave, .remove: preconditionFailure("in a scenario, these are commands with answers")
+        case .leave, .remove, .quit, .invite:
+            preconditionFailure("in a scenario, these are commands with answers")
         }
     }
 

@@ -68,6 +68,13 @@ package final class WriteMark: Sendable {
         }
     }
 
+    /// Writes the mark again if something changed the file's attributes, as some backup programs do.
+    package func refresh(_ count: UInt64) throws(FileError) {
+        guard read() == .copied else { return }
+        try write(count)
+        sync()
+    }
+
     /// Waits until the mark is on the disk; it does not hold up ``write(_:)``.
     package func sync() {
         let descriptor: Int32 = FileCalls.openForReading(FileCalls.workingDirectory, path)

@@ -39,7 +39,7 @@ extension Node {
         }
     }
 
-    /// Returns to the room that was stored last, or returns `nil` if there is none.
+    /// Returns to the room that was stored last; returns `nil` if there is none, or it has rejected this node.
     ///
     /// If no member is in reach, the node continues alone and merges with the others later; in a
     /// `majority` room it is suspended until then. Cancelling ends the attempt and keeps the stored
@@ -52,7 +52,7 @@ extension Node {
     package func resumeRoom(at addresses: [SocketAddress]) async throws(HuddleError) -> Room? {
         await waitForCleanup()
         try requireNoRoom()
-        guard let record = try storage.load() else { return nil }
+        guard let record = try storage.load(for: id) else { return nil }
         if !addresses.isEmpty { dial(addresses) }
         return try await resume(record)
     }

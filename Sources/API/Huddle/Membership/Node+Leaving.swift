@@ -88,7 +88,9 @@ extension Node {
         let name: String = currentRoomName
         // A pending entry reports that it was cancelled, not that nothing was found.
         if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
-        guard case .left? = await perform({ .leaveRoom($0) }) else { throw abandoned }
+        guard case .left? = await perform({ .leaveRoom($0, isFinal: true) }) else {
+            throw abandoned
+        }
         storage.record = nil
         guard let room else { return nil }
         let isSoleCopy: Bool = isShared && (isAlone || driver.engine.hasLeftUnconfirmed)

@@ -28,6 +28,8 @@ final class RoomStorage {
     var notes: [String] { health.notes }
     /// The path of a damaged database that was set aside.
     private(set) var damagedPath: String?
+    /// Why the room that was stored last cannot be resumed, until the node is in another one.
+    private(set) var rejection: Rejection?
 
     /// `nil` for a node without files.
     private let store: (any RoomFiles)?
@@ -92,7 +94,7 @@ final class RoomStorage {
 
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
     func save(_ record: MeshEngine.RoomRecord, name: String, isEvicted: Bool = false) {
-        self.record = record
+        (self.record, rejection) = (record, isEvicted ? .removed : nil)
         let state: RecordState = RecordState(
             policy: record.policy ?? .available,
             roster: record.roster,
@@ -146,7 +148,10 @@ final class RoomStorage {
     /// Saves the record again if that failed, and restores the files that were deleted.
     func repair() {
         guard health.hang == nil, saved != nil else { return }
-        schedule(health[.record] != nil, makeRepair())
+        schedule(health[.record] != nil) { [database, repair = makeRepair()] in
+            repair()
+            database?.refreshMark()
+        }
     }
 
     private func makeRepair() -> @Sendable () -> Void {
@@ -274,8 +279,27 @@ final class RoomStorage {
         }
     }
 
-    /// The room stored last, or the given one.
-    func load(_ room: RoomID? = nil) throws(HuddleError) -> MeshEngine.RoomRecord? {
+    /// Returns the room that was stored last, unless that room has rejected the node with this key.
+    func load(for key: NodeID) throws(HuddleError) -> MeshEngine.RoomRecord? {
+        guard let (record, isEvicted) = try find(nil) else { return nil }
+        // A room that never had another member has nobody to invite a new key.
+        let isUnknown: Bool =
+            record.roster.map {
+                !$0.isOpen && !$0.members.contains(key) && $0.permanentMembers.count > 1
+            } == true
+        rejection = isEvicted ? .removed : isUnknown ? .unknownKey : nil
+        return rejection == nil ? record : nil
+    }
+
+    /// Returns the record of a room, even if the node has left it or was removed.
+    func load(_ room: RoomID) throws(HuddleError) -> MeshEngine.RoomRecord? {
+        try find(room)?.record
+    }
+
+    /// Returns the given room, or else the last one that the node has not left of its own will.
+    private func find(
+        _ room: RoomID?
+    ) throws(HuddleError) -> (record: MeshEngine.RoomRecord, isEvicted: Bool)? {
         guard let store else { return nil }
         do {
             let contents = try store.load()
@@ -284,7 +308,8 @@ final class RoomStorage {
             for failure in contents.failures { health.note("\(failure)") }
             for path in contents.orphans { health.note(Self.orphanNote(path)) }
             let found: MeshStore.RoomRecord? = try contents.records.first {
-                try room == nil ? !RecordState(decoding: $0.state).isEvicted : $0.room == room
+                guard room == nil else { return $0.room == room }
+                return try $0.secret.counter != 0 || !RecordState(decoding: $0.state).isEvicted
             }
             guard let stored = found else { return nil }
             var record: MeshEngine.RoomRecord = MeshEngine.RoomRecord(
@@ -295,7 +320,7 @@ final class RoomStorage {
             let state: RecordState = try RecordState(decoding: stored.state)
             (record.policy, record.roster) = (state.policy, state.roster)
             durableRoom = state.isDurable ? stored.room : nil
-            return record
+            return (record, state.isEvicted)
         } catch is WireError {
             throw HuddleError(
                 .roomFile,

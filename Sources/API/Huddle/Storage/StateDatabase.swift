@@ -9,10 +9,17 @@ package protocol StateDatabase: Sendable {
     func write(_ write: StorageWrite, to path: String) throws(DatabaseError)
     /// Writes the open database anew if one of its files was deleted or replaced, and returns whether it did.
     func restoreIfDeleted() throws(DatabaseError) -> Bool
+    /// Confirms that the open database is not a copy, in case a backup has changed its files' attributes.
+    func refreshMark()
     /// Renames a database, so that the next write makes a new one, and returns its new path.
     @discardableResult
     func setAside(_ path: String) -> String
     func close()
+}
+
+extension StateDatabase {
+    /// A database without files has no mark.
+    package func refreshMark() {}
 }
 
 /// Why an intact database may lack writes that its node has acknowledged.

@@ -7,15 +7,7 @@ extension Invocation {
     /// The addresses that `--at` names; one without a port stands for all default ports.
     func peerAddresses() throws(Failure) -> [SocketAddress] {
         guard let text = value("--at")?.trimmed else { return [] }
-        var (host, ports): (Substring, [UInt16]) = (text[...], Array(HostNetwork.ports))
-        if let match = text.wholeMatch(of: /\[(.+)\](?::(.*))?|([^:]+):([^:]*)/) {
-            host = match.1 ?? match.3 ?? ""
-            if let digits = match.2 ?? match.4 { ports = [UInt16(digits) ?? 0] }
-        }
-        let found: [SocketAddress] = ports == [0] ? [] : resolveHost(String(host))
-        let usable: [SocketAddress] = found.filter {
-            $0.with(port: 1).isUnicast && (!$0.isLinkLocal || $0.scope != 0)
-        }
+        let usable: [SocketAddress] = PeerName(text).resolve()
         guard !usable.isEmpty else {
             throw Failure(
                 "mistyped",
@@ -25,11 +17,11 @@ extension Invocation {
                 exit: ExitCode.usage
             )
         }
-        return ports.flatMap { port in usable.prefix(4).map { $0.with(port: port) } }
+        return usable
     }
 
     /// The interfaces that `--interface` selects, or `nil` for all.
-    func interfaces() throws(Failure) -> Set<String>? {
+    func interfaces(mayBeMissing: Bool = false) throws(Failure) -> Set<String>? {
         let names: [String] = all("--interface")
         guard !names.isEmpty else { return nil }
         guard !has("--loopback") else {
@@ -38,7 +30,7 @@ extension Invocation {
                 command: command.name
             )
         }
-        if let unknown = names.first(where: { !interfaceExists($0) }) {
+        if !mayBeMissing, let unknown = names.first(where: { !interfaceExists($0) }) {
             let known: [String] = ((try? Interfaces.list()) ?? []).map(\.name)
             throw .usage(
                 "there is no interface '\(unknown.printable)'",

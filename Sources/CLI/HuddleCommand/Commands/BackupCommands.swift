@@ -22,6 +22,7 @@ enum BackupCommands {
             Terminal.show(backup.text)
             return ExitCode.success
         }
+        try protectBackup(at: path, from: backup, invocation)
         try write(backup, to: path)
         let count: Int = backup.values.count
         let summary: JSON = ["exported": .count(count)]
@@ -61,6 +62,32 @@ enum BackupCommands {
                 + (result.deleted > 0 ? ", and deleted \(result.deleted)" : "")
         }
         return ExitCode.success
+    }
+
+    /// Throws if the file has values that the node may lack only because it has lost its state.
+    private static func protectBackup(
+        at path: String,
+        from new: ValueBackup,
+        _ invocation: Invocation
+    ) throws(Failure) {
+        guard case .file? = try? FilePath(argument: path).kind(),
+            let old = try? ValueBackup(parsing: read(path, name: path))
+        else { return }
+        let keys: Set<[UInt8]> = Set(new.values.map { Array($0.key.utf8) })
+        let lost: Int = old.values.count { !keys.contains(Array($0.key.utf8)) }
+        guard lost > 0 else { return }
+        let status: Status = try invocation.ask(.status).decode()
+        let isAlone: Bool = !(status.room?.members ?? []).contains {
+            $0.isPresent && !$0.isLocal && $0.owner == nil
+        }
+        let isDamaged: Bool = status.damagedDatabase != nil || status.storageNotes != nil
+        guard isAlone, new.values.isEmpty || isDamaged else { return }
+        throw Failure(
+            "file",
+            "\(path.printable) was not replaced: it has \(counted(lost)) that this node lacks, and no "
+                + "other member is online to confirm that",
+            hint: "restore with 'huddle values import', or export to a new file"
+        )
     }
 
     private static func write(_ backup: ValueBackup, to path: String) throws(Failure) {

@@ -18,8 +18,12 @@ struct Greeting: Codable, Sendable {
     var storeFailure: String?
     var damagedDatabase: String?
     var storageNotes: [String]?
-    /// Present if the node learned at its start that it was removed from its stored room.
+    /// Present if the node was removed from its stored room.
     var wasRemoved: Bool?
+    /// Why the node stays without a room, if its stored one has rejected it.
+    var rejection: String?
+    /// The interfaces and hosts that the node is waiting for, in words.
+    var waitingFor: [String]?
     /// The stored room that a new one has displaced.
     var previousRoom: String?
 
@@ -45,7 +49,8 @@ struct Greeting: Codable, Sendable {
         }
         return
             "\(name.printable) is up: \(fingerprint.prefix(8)), UDP \(port), pid \(pid), "
-            + (place ?? "no room")
+            + (place ?? rejection.map { "no room: \($0)" } ?? "no room")
+            + (waitingFor ?? []).map { "; waiting for \($0.printable)" }.joined()
     }
 
     func text(isForeground: Bool) -> String {
@@ -69,7 +74,12 @@ struct Greeting: Codable, Sendable {
         } else {
             lines.append("  not in a room; join one with 'huddle join CODE'")
         }
-        if wasRemoved == true {
+        for missing in waitingFor ?? [] {
+            lines.append("  \(Style.yellow("warning")) waiting for \(missing.printable)")
+        }
+        if let rejection {
+            lines.append("  \(Style.yellow("warning")) \(rejection)")
+        } else if wasRemoved == true {
             lines.append(
                 "  \(Style.yellow("warning")) a member had removed this node from its previous room"
             )

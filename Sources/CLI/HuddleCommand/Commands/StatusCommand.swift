@@ -35,6 +35,7 @@ enum StatusCommand {
                         + "'huddle peers' lists all members, run 'huddle remove --unlisted'"
                 },
             ]
+            + (node.waitingFor ?? []).map { "waiting for \($0)" }
             + (status.storageNotes ?? []) + (status.keyChanges ?? []).map(\.message)
         for case let note? in notes { lines.append("\(Style.yellow("warning")) \(note.printable)") }
         guard let room = status.room else {

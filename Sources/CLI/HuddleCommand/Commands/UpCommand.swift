@@ -17,7 +17,9 @@ enum UpCommand {
         }
         // Who passes a descriptor keeps stderr in a file: this is a node in the background.
         if invocation.has("--ready-descriptor") { Terminal.stampLog(file: Places.ofUser?.log) }
-        let configuration = try configuration(invocation)
+        var configuration = try configuration(invocation)
+        let network: LateNetwork = try LateNetwork(invocation, places: configuration.places)
+        configuration.interfaces = network.interfaces
         if let file = try JoinFile(invocation), invocation.has("--detach"),
             let client = try? invocation.connect()
         {
@@ -30,7 +32,7 @@ enum UpCommand {
         }
         guard !invocation.has("--detach") else { return try Detached.start(invocation) }
         do {
-            return try await serve(invocation, configuration)
+            return try await serve(invocation, configuration, network)
         } catch {
             try Readiness(invocation)?.tell(error.json)
             throw error
@@ -51,7 +53,6 @@ enum UpCommand {
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
-        configuration.interfaces = try invocation.interfaces()
         guard !(invocation.has("--room") && invocation.has("--no-room")) else {
             throw .usage("--room and --no-room are mutually exclusive", command: "up")
         }
@@ -99,7 +100,8 @@ enum UpCommand {
     @MainActor
     private static func serve(
         _ invocation: Invocation,
-        _ configuration: NodeConfiguration
+        _ configuration: NodeConfiguration,
+        _ network: LateNetwork
     ) async throws(Failure) -> Int32 {
         let node: Node
         do {
@@ -132,10 +134,13 @@ enum UpCommand {
                 alerts?.show($0)
             }
             services.onOffers = { alerts?.show(arrived: $0, waiting: $1) }
+            services.missingNetwork = { network.missing }
             services.onDown = { ending.end(ExitCode.success) }
             server = try ControlServer(node: node, path: path, configuration: services)
             try await server.start()
-            greeting = try await enterRoom(invocation, node)
+            greeting = try await enterRoom(invocation, node, at: network.addresses)
+            greeting.waitingFor = network.missing.isEmpty ? nil : network.missing
+            network.dialWhenResolved(with: node)
             await node.finishSaving()
             greeting.storeFailure = await node.storeFailure
             greeting.damagedDatabase = await node.damagedDatabase
@@ -180,12 +185,12 @@ enum UpCommand {
     /// Makes, resumes or waits for a room, as the options say.
     private static func enterRoom(
         _ invocation: Invocation,
-        _ node: Node
+        _ node: Node,
+        at addresses: [SocketAddress]
     ) async throws(Failure) -> Greeting {
         var greeting = Greeting(node: node)
         guard !invocation.has("--no-room") else { return greeting }
         let policy = try policy(invocation)
-        let addresses: [SocketAddress] = try invocation.peerAddresses()
         let file: JoinFile? = try JoinFile(invocation)
         let name: String? = invocation.value("--room")
         let hasSharedRoom: Bool = (try? await node.hasSharedRoom()) != false
@@ -194,7 +199,13 @@ enum UpCommand {
             if name == nil, file == nil || hasSharedRoom {
                 room = try await node.resumeRoom(at: addresses)
             }
-            greeting.wasRemoved = await node.isEvicted ? true : nil
+            let rejection: Rejection? = await node.rejection
+            greeting.wasRemoved = rejection == .removed ? true : nil
+            // In a room of its own, the node would grant locks and export values as if it were the room.
+            if let rejection, name == nil, file == nil {
+                greeting.rejection = rejection.explanation
+                return greeting
+            }
             if room == nil { greeting.previousRoom = await node.roomToResume() }
             if room == nil, let file, name == nil || !hasSharedRoom {
                 (room, greeting.hasJoined) = (try await file.join(node, at: addresses), true)

@@ -25,6 +25,8 @@ package struct Status: Codable, Sendable {
         package var bufferBytes: Int?
         /// Where received files go, percent-encoded.
         package var downloadFolder: String?
+        /// The interfaces and hosts that the node was told to use and is waiting for, in words.
+        package var waitingFor: [String]?
     }
 
     /// Outside a room, only `phase` and either `name` or `reason` are present.

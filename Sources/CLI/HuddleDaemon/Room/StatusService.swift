@@ -10,7 +10,7 @@ import MeshWire
 /// Describes the node, its room, its sessions and its peers.
 struct StatusService: Sendable {
     private let node: Node
-    private let version: String
+    private let configuration: Daemon.Configuration
     private let started: Instant
     private let names: NameService
     private let chat: ChatService
@@ -20,14 +20,15 @@ struct StatusService: Sendable {
 
     init(
         node: Node,
-        version: String,
+        configuration: Daemon.Configuration,
         names: NameService,
         chat: ChatService,
         files: FileService,
         rooms: RoomService,
         faults: FaultService
     ) {
-        (self.node, self.version, started, self.names) = (node, version, node.instant, names)
+        (self.node, self.configuration) = (node, configuration)
+        (started, self.names) = (node.instant, names)
         (self.chat, self.files, self.rooms, self.faults) = (chat, files, rooms, faults)
     }
 
@@ -45,19 +46,21 @@ struct StatusService: Sendable {
                 channel: $0.channel
             )
         }
+        let missing: [String] = configuration.missingNetwork()
         return await Status(
             node: Status.Process(
                 name: node.configuration.displayName,
                 fingerprint: node.id.fingerprint,
                 port: node.port,
                 pid: ProcessInfo.processInfo.processIdentifier,
-                version: version,
+                version: configuration.version,
                 protocolVersion: Int(MessageType.version),
                 uptime: (node.instant - started).components.seconds,
                 isLoopback: node.configuration.reach == .loopback,
                 interfaces: node.configuration.interfaces?.sorted(),
                 bufferBytes: node.bufferBytes,
-                downloadFolder: files.policy.folder.percentEncoded
+                downloadFolder: files.policy.folder.percentEncoded,
+                waitingFor: missing.isEmpty ? nil : missing
             ),
             room: room(status, directory),
             sessions: sessions(),
@@ -89,7 +92,9 @@ struct StatusService: Sendable {
             case .left: .left
             }
         guard let room = await node.room else {
-            if await node.isEvicted { return Status.Room(phase: .left, reason: LogEvent.evicted) }
+            if let rejection = await node.rejection {
+                return Status.Room(phase: .left, reason: rejection.explanation)
+            }
             if case .left(let exit) = status.phase, let reason = exit.explanation {
                 return Status.Room(phase: phase, reason: reason)
             }

@@ -37,9 +37,16 @@ struct SessionService: Sendable {
         await JoinedSession(try node.requireRoom().start(activity))
     }
 
-    func join(_ name: String) async throws -> Session {
+    /// Joins a session for good; `starting` starts the standing session of that name if none is found.
+    func join(_ name: String, starting: Bool = false) async throws -> Session {
         await leases.settle()
-        let session: Session = try await find(name)
+        let isIdentifier: Bool = bytes(hexadecimal: name)?.count == SessionID.byteCount
+        let session: Session =
+            if starting, !isIdentifier, (try? await find(name)) == nil {
+                try await node.requireRoom().standingSession(name)
+            } else {
+                try await find(name)
+            }
         await leases.keep(session.id)
         try await session.join()
         return session

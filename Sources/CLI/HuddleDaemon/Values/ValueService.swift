@@ -61,7 +61,7 @@ struct ValueService: Sendable {
         replacing: Bool,
         _ client: Client
     ) async throws -> ImportedValues {
-        let values: Values = try await join(session, client)
+        let values: Values = try await join(session, client, starting: true)
         var others: [String] = []
         if replacing {
             try await node.catchUp()
@@ -75,10 +75,16 @@ struct ValueService: Sendable {
         )
     }
 
-    /// A session's values, after joining it as a writer must.
-    private func join(_ name: String?, _ client: Client) async throws -> Values {
+    /// A session's values, after joining it as a writer must; `starting` starts a missing one.
+    private func join(
+        _ name: String?,
+        _ client: Client,
+        starting: Bool = false
+    ) async throws -> Values {
         try await client.holding(.room) {
-            if let name, name != "room" { return try await sessions.join(name).values }
+            if let name, name != "room" {
+                return try await sessions.join(name, starting: starting).values
+            }
             await node.waitForSharedSession()
             return try await node.requireRoom().standingSession("room").values
         }

@@ -13,13 +13,15 @@ struct Certificate: Sendable {
         case guest
         /// A temporary key that is a member only as long as its issuer is.
         case program
+        /// Issued by the subject, which has left for good; it ends its admissions up to the serial.
+        case departure
     }
 
     let subject: NodeID
     /// The ``id`` of the issuer's certificate; zero for a root, which its subject signs.
     let parent: Digest
     let kind: Kind
-    /// Above that of every earlier removal of the subject.
+    /// Above that of every earlier admission and removal of the subject.
     let serial: UInt32
     /// Orders certificates by age, so that old temporary keys can be forgotten.
     let ordinal: UInt32

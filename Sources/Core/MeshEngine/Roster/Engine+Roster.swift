@@ -11,6 +11,8 @@ struct Dismissal: Sendable {
     let target: NodeID
     let removal: RosterUpdate
     var deadline: Instant
+    /// Whether a person has declared this side the primary one meanwhile.
+    var isAdopted: Bool = false
 }
 
 // Admits and removes members, and applies the roster to connections and views.
@@ -23,11 +25,29 @@ extension Engine {
         let kind: Certificate.Kind =
             endpoint.kind(of: guest) != .temporary
             ? .member : programSlots.contains(slot) ? .program : .guest
-        guard let certificate = next.admit(guest, as: kind, by: identity) else { return }
+        guard let certificate = next.admit(guest, as: kind, by: identity, renews: kind == .member)
+        else { return }
+        announce(certificate, in: next, now: now)
+        recordAddresses()
+    }
+
+    /// Takes this node off the roster, as the first step of leaving for good.
+    mutating func resign(now: Instant) {
+        guard var next = roster, let departure = next.resign(identity) else { return }
+        announce(departure, in: next, now: now)
+    }
+
+    private mutating func announce(_ certificate: Certificate, in next: Roster, now: Instant) {
         setRoster(next, now: now)
         let update: [UInt8] = [RosterExchange.updateType] + next.update(with: [certificate]).encoded
         RosterExchange.send(update, to: peers, endpoint: &endpoint, now: now)
-        recordAddresses()
+    }
+
+    /// Whether the room follows the majority, and another part of it may be the one that has it.
+    package var lacksMajority: Bool {
+        let isSuspended: Bool = inspectConsensus { $0.role == .suspended } ?? false
+        let isPrimary: Bool = view?.primary == true
+        return policy?.isMajority == true && (isSuspended || !isPrimary)
     }
 
     mutating func sendRoster(to peers: [NodeID], now: Instant) {
@@ -62,7 +82,9 @@ extension Engine {
 
     mutating func remove(_ target: NodeID, request: RequestID, now: Instant) {
         guard case .member = membership, let roster, dismissal == nil, target != process.nodeID,
-            roster.members.contains(target) || roster.revoked.contains(target) || roster.isOpen
+            roster.serials[target] != nil || roster.isOpen,
+            // A minority could otherwise end a working room; closing an open roster removes no member.
+            !lacksMajority || target == .zero
         else { return events.append(.removed(request, isDone: false)) }
         let isNeeded: Bool =
             view.map { view in
@@ -112,6 +134,10 @@ extension Engine {
         guard let due = dismissal, due.deadline <= now || link(due.target) == nil, var next = roster
         else { return }
         dismissal = nil
+        // A target that has not left is out of reach, and may have the majority.
+        guard link(due.target) == nil || due.isAdopted || !lacksMajority else {
+            return events.append(.removed(due.request, isDone: false))
+        }
         next.merge(due.removal)
         setRoster(next, now: now)
         events.append(.removed(due.request, isDone: next.revoked.contains(due.target)))
@@ -126,7 +152,13 @@ extension Engine {
         guard next.digest != former?.digest else { return }
         let isRotated: Bool = next.secret.generation != next.firstSecret.generation
         endpoint.setRoom(next.secret, fallback: isRotated ? next.firstSecret : nil, now: now)
-        endpoint.setRoster(next.members, revoked: next.revoked, isOpen: next.isOpen, now: now)
+        endpoint.setRoster(
+            next.members,
+            revoked: next.revoked.union(next.departed),
+            serials: next.serials,
+            isOpen: next.isOpen,
+            now: now
+        )
         upkeep.linksChanged(peers: links.count, now: now)
         if former == nil { discovery.setRoom(next.firstSecret, now: now) }
         guard

@@ -8,6 +8,8 @@ package import MeshWire
 package struct Roster: Sendable {
     /// How many unused temporary keys are remembered.
     private static let temporaryLimit: Int = 64
+    /// How many departures are remembered, for the copies that have missed them.
+    private static let departureLimit: Int = 64
 
     /// Seals beacons, and lets a member that missed a rotation begin a handshake.
     package let firstSecret: RoomSecret
@@ -16,6 +18,8 @@ package struct Roster: Sendable {
     package private(set) var members: Set<NodeID> = []
     /// The keys that were members, or were admitted by one that had been removed.
     package private(set) var revoked: Set<NodeID> = []
+    /// The keys that have left for good, and were not removed.
+    private(set) var departed: Set<NodeID> = []
     /// The issuer of each program's certificate.
     package private(set) var owners: [NodeID: NodeID] = [:]
     /// Equal for rosters with equal contents.
@@ -66,17 +70,49 @@ package struct Roster: Sendable {
         )
     }
 
-    /// Whether a key that is a member was removed before.
-    func wasReadmitted(_ node: NodeID) -> Bool { lastSerial(of: node) > 0 }
+    /// The number of each key's latest admission or removal.
+    package var serials: [NodeID: UInt32] {
+        let all: [(NodeID, UInt32)] =
+            certificates.map { ($0.subject, $0.serial) }
+            + removals.map { ($0.target.subject, $0.target.serial) }
+        return Dictionary(all, uniquingKeysWith: max)
+    }
 
-    /// Certifies a key; returns `nil` if it is a member already or cannot become one.
+    /// Certifies a key; returns `nil` if it cannot become a member, or is one and `renews` is `false`.
+    ///
+    /// A renewal outlasts a departure that this copy has not heard of.
     @discardableResult
     mutating func admit(
         _ subject: NodeID,
         as kind: Certificate.Kind,
-        by issuer: Identity
+        by issuer: Identity,
+        renews: Bool = false
     ) -> Certificate? {
-        guard !members.contains(subject) else { return nil }
+        guard renews || !members.contains(subject) else { return nil }
+        let new: Certificate = certify(
+            subject,
+            as: kind,
+            serial: (serials[subject] ?? 0) &+ 1,
+            by: issuer
+        )
+        return valid.contains(new.id) ? new : nil
+    }
+
+    /// Records that a member leaves for good, and returns the proof for the others.
+    ///
+    /// Returns `nil` for a temporary key and in an open room, where the list admits nobody for long.
+    mutating func resign(_ member: Identity) -> Certificate? {
+        let key: NodeID = member.nodeID
+        guard !isOpen, permanentMembers.contains(key) else { return nil }
+        return certify(key, as: .departure, serial: serials[key] ?? 0, by: member)
+    }
+
+    private mutating func certify(
+        _ subject: NodeID,
+        as kind: Certificate.Kind,
+        serial: UInt32,
+        by issuer: Identity
+    ) -> Certificate {
         let own: Certificate? = certificates.first {
             $0.subject == issuer.nodeID && valid.contains($0.id)
         }
@@ -84,12 +120,12 @@ package struct Roster: Sendable {
             subject: subject,
             parent: own?.id ?? .zero,
             kind: kind,
-            serial: lastSerial(of: subject) &+ 1,
+            serial: serial,
             ordinal: (certificates.map(\.ordinal).max() ?? 0) &+ 1
         )
         certificate.sign(as: issuer, room: secret.room)
         merge(update(with: [certificate]))
-        return members.contains(subject) ? certificate : nil
+        return certificate
     }
 
     /// Returns the removal of a key and its programs; those that it invited so far stay.
@@ -131,6 +167,7 @@ package struct Roster: Sendable {
             let root: NodeID? = founder == .zero || founder == new.subject ? new.subject : nil
             guard certificates.count < RosterUpdate.limit,
                 let issuer = new.parent == .zero ? root : subjects[new.parent],
+                new.kind != .departure || new.subject == issuer,
                 new.isSigned(by: issuer, room: secret.room)
             else { continue }
             certificates.append(new)
@@ -142,23 +179,30 @@ package struct Roster: Sendable {
         evaluate()
     }
 
-    /// Forgets the oldest temporary keys that are not in use and have admitted nobody.
+    /// Forgets the oldest keys that have admitted nobody: temporary ones not in use, and those that left.
     mutating func prune(keeping used: @autoclosure () -> Set<NodeID>) {
-        guard certificates.count(where: { $0.kind != .member }) > Self.temporaryLimit else {
+        let temporary: [Certificate] = certificates.filter { [.guest, .program].contains($0.kind) }
+        let departures: [Certificate] = certificates.filter { $0.kind == .departure }
+        guard temporary.count > Self.temporaryLimit || departures.count > Self.departureLimit else {
             return
         }
-        let (used, parents): (Set<NodeID>, Set<Digest>) = (used(), Set(certificates.map(\.parent)))
-        let unused: [Certificate] = certificates.filter {
-            $0.kind != .member && !used.contains($0.subject) && !parents.contains($0.id)
+        let used: Set<NodeID> = used()
+        let parents: Set<Digest> = Set(certificates.filter { $0.kind != .departure }.map(\.parent))
+        func oldest(_ all: [Certificate], beyond limit: Int) -> [Certificate] {
+            all.sorted { ($0.ordinal, $0.id) < ($1.ordinal, $1.id) }.dropLast(limit)
         }
-        let oldest: [Certificate] = unused.sorted { ($0.ordinal, $0.id) < ($1.ordinal, $1.id) }
-            .dropLast(Self.temporaryLimit)
-        certificates.removeAll { certificate in oldest.contains { $0.id == certificate.id } }
+        let unused: [Certificate] = temporary.filter {
+            !used.contains($0.subject) && !parents.contains($0.id)
+        }
+        var dropped: Set<Digest> = Set(oldest(unused, beyond: Self.temporaryLimit).map(\.id))
+        for departure in oldest(departures, beyond: Self.departureLimit) {
+            let ended: [Digest] = certificates.filter {
+                $0.subject == departure.subject && $0.serial <= departure.serial
+            }.map(\.id)
+            if !ended.contains(where: parents.contains) { dropped.formUnion(ended) }
+        }
+        certificates.removeAll { dropped.contains($0.id) || dropped.contains($0.parent) }
         evaluate()
-    }
-
-    private func lastSerial(of subject: NodeID) -> UInt32 {
-        removals.last { $0.target.subject == subject }?.target.serial ?? 0
     }
 
     private mutating func add(_ removal: Removal) {
@@ -173,6 +217,12 @@ package struct Roster: Sendable {
         }
     }
 
+    /// The highest serial that each key has given up by leaving.
+    private var departures: [NodeID: UInt32] {
+        let all: [Certificate] = certificates.filter { $0.kind == .departure }
+        return Dictionary(all.map { ($0.subject, $0.serial) }, uniquingKeysWith: max)
+    }
+
     /// Derives the members and the digests.
     private mutating func evaluate() {
         // For each authentic certificate, its subject and the removals that revoke it.
@@ -180,7 +230,9 @@ package struct Roster: Sendable {
             .zero: (.zero, founder == .zero ? removals : [])
         ]
         (members, owners, valid) = ([], [:], [])
-        for certificate in certificates {
+        let departures: [NodeID: UInt32] = departures
+        var left: Set<NodeID> = []
+        for certificate in certificates where certificate.kind != .departure {
             guard let issuer = authentic[certificate.parent],
                 issuer.revokers.allSatisfy({ $0.kept.contains(certificate.id) })
             else { continue }
@@ -193,11 +245,16 @@ package struct Roster: Sendable {
             }
             authentic[certificate.id] = (certificate.subject, revokers)
             guard revokers.isEmpty else { continue }
+            guard certificate.serial > departures[certificate.subject] ?? 0 else {
+                left.insert(certificate.subject)
+                continue
+            }
             members.insert(certificate.subject)
             valid.insert(certificate.id)
         }
         revoked = Set(certificates.map(\.subject) + removals.map(\.target.subject))
-            .subtracting(members)
+            .subtracting(members).subtracting(left)
+        departed = left.subtracting(members)
         removalDigest =
             removals.isEmpty ? .zero : Hash.digest(.roster, RosterUpdate.encode(removals))
         var writer: ByteWriter = ByteWriter(capacity: 40 + 32 * certificates.count)

@@ -217,13 +217,16 @@ package struct Endpoint: ~Copyable {
     /// Sets who may connect as a member; if `isOpen`, everybody with the room's secret.
     ///
     /// Any other process is held for two seconds in case a later call adds it. A revoked one is told so.
+    /// `serials` numbers the latest admission of this node and of each revoked one.
     package mutating func setRoster(
         _ allowed: Set<NodeID>,
         revoked: Set<NodeID> = [],
+        serials: [NodeID: UInt32] = [:],
         isOpen: Bool,
         now: Instant
     ) {
         context.admission.setRoster(allowed, revoked: revoked, isOpen: isOpen)
+        context.admission.serials = serials
         responder.releaseHeld(now: now)
         dialer.releaseHeld(now: now)
     }
@@ -236,11 +239,18 @@ package struct Endpoint: ~Copyable {
         ].allSatisfy(\.self)
     }
 
-    /// What discovery announces.
+    /// What discovery announces; it includes the invitations that are reserved for their guests.
     package var openInvites: [InviteAnnouncement] { responder.invitations.open.map(\.announcement) }
 
-    /// The open invitations, with their secrets.
-    package var inviteDetails: [OpenInvite] { responder.invitations.open.map(\.summary) }
+    /// The invitations that have uses left, with their secrets.
+    package var inviteDetails: [OpenInvite] {
+        responder.invitations.open.filter { !$0.isUsedUp }.map(\.summary)
+    }
+
+    /// Ends a guest's right to use its invitation again, because it has arrived.
+    package mutating func confirmGuest(_ guest: NodeID, now: Instant) {
+        responder.updateInvitations(now: now) { $0.confirm(guest) }
+    }
 
     /// Opens an invitation: a code and a link that together admit `uses` guests.
     package mutating func openInvite(

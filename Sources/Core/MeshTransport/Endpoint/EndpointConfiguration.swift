@@ -40,6 +40,8 @@ package struct EndpointConfiguration: Sendable {
     package var invitesMaximum = 64
     /// How long an invite stays open by default, 10 min.
     package var inviteLife: Duration = .seconds(600)
+    /// Whether a guest may use its invitation again until ``Endpoint/confirmGuest(_:now:)``.
+    package var reservesInvites: Bool = false
     /// Wrong guesses that burn an invite, 5.
     package var guessesMaximum = 5
     /// How long an invite ignores tries after a wrong guess, 1 s.

@@ -77,7 +77,7 @@ final class EndpointContext {
     /// Queues the responder's AUTH, followed by the refusal if there is one.
     func sendProof(under keys: PairKeys, now: Instant) {
         assert(!keys.isConfirmed)
-        let refusal: [Frame] = keys.refusal.map { [.close($0, text: "")] } ?? []
+        let refusal: [Frame] = keys.refusal.map { [.close($0.reason, text: $0.text)] } ?? []
         send([.authentication(keys.proof)] + refusal, under: keys, on: keys.path, now: now)
     }
 

@@ -37,7 +37,7 @@ final class PairKeys {
     var firstMAC: [UInt8] = []
     var thirdMAC: [UInt8] = []
     /// Why the peer is not taken: sent in the packet that carries our AUTH.
-    var refusal: CloseReason?
+    var refusal: (reason: CloseReason, text: String)?
     /// The dial that the peer's own handshake took the place of, or that led here.
     var dial: DialID?
     /// The peer that holds the keys; `nil` if it was refused, or has let go of them.

@@ -14,6 +14,8 @@ struct Admission {
     /// The keys of the room's first secret, for members that have missed a rotation.
     private(set) var fallbackKeys: ModeKeys?
     private(set) var revoked: Set<NodeID> = []
+    /// The number of each key's latest admission; a refusal names it, so that an outdated one shows.
+    var serials: [NodeID: UInt32] = [:]
     /// The addresses at which this node has reached itself.
     private(set) var ownAddresses: [SocketAddress] = []
     private var roster: Set<NodeID> = []

@@ -351,11 +351,13 @@ final class Dialer {
             fail(dial, .selfDialed, now: now)
         } else if dial.expected ?? claim.nodeID != claim.nodeID {
             fail(dial, .wrongPeer(claim.nodeID), now: now)
-        } else if case .close(let reason, _)? = try? Frame(reading: &reader) {
-            // Only a member can say that this node was removed.
+        } else if case .close(let reason, let text)? = try? Frame(reading: &reader) {
+            // Only a member that knows of this node's latest admission can say that it was removed.
+            let isInformed: Bool =
+                isAllowed && UInt32(text) ?? 0 >= context.admission.serials[context.nodeID] ?? 0
             fail(
                 dial,
-                reason != .evicted || isAllowed ? JoinFailure(reason) : .unconfirmed,
+                reason != .evicted || isInformed ? JoinFailure(reason) : .unconfirmed,
                 now: now
             )
         } else if dial.mode == .member, !isAllowed {

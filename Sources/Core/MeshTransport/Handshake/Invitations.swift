@@ -2,6 +2,8 @@ import MeshCrypto
 import MeshWire
 
 /// This node's open invitations, which end by use, by time or by wrong guesses.
+///
+/// The answer to a guest can be lost, so a used invitation stays reserved for that guest's key.
 struct Invitations {
     /// In the order in which they were opened.
     private(set) var open: [Invite] = []
@@ -24,6 +26,7 @@ struct Invitations {
         guard context.admission.room != nil else { throw .noRoom }
         expire(now: now)
         let limit: Int = context.configuration.invitesMaximum
+        if open.count >= limit, let used = open.first(where: \.isUsedUp) { close(slot: used.slot) }
         guard open.count < limit else { throw .tooMany(limit: limit) }
         assert(limit < 100, "a slot must be free")
         var slot: UInt8
@@ -66,9 +69,19 @@ struct Invitations {
     /// Counts a guest, before anything confirms the handshake to it.
     mutating func use(_ keys: ModeKeys, by guest: NodeID) {
         guard let index = open.firstIndex(where: { $0.owns(keys) }) else { return }
+        guard !open[index].reserved.contains(guest) else { return }
         open[index].usesLeft -= 1
         context.events.append(.inviteUsed(slot: open[index].slot, by: guest))
-        if open[index].usesLeft == 0 { close(slot: open[index].slot) }
+        open[index].reserved = open[index].reserved.suffix(Limits.members - 1) + [guest]
+        if !context.configuration.reservesInvites { confirm(guest) }
+    }
+
+    /// Ends a guest's reservations, and the invitations that nobody can use any more.
+    mutating func confirm(_ guest: NodeID) {
+        for index in open.indices { open[index].reserved.removeAll { $0 == guest } }
+        for invite in open where invite.isUsedUp && invite.reserved.isEmpty {
+            close(slot: invite.slot)
+        }
     }
 
     /// Counts a well-formed confirmation of a wrong code.
@@ -82,7 +95,9 @@ struct Invitations {
     }
 
     private mutating func burn(_ slot: UInt8, _ reason: BurnReason) {
+        if open.contains(where: { $0.slot == slot && !$0.isUsedUp }) {
+            context.events.append(.inviteBurned(slot: slot, reason: reason))
+        }
         close(slot: slot)
-        context.events.append(.inviteBurned(slot: slot, reason: reason))
     }
 }

@@ -15,9 +15,14 @@ struct Invite {
     var guesses = 0
     /// When the next try is looked at.
     var nextTry: Instant
+    /// The guests that have used it and may not have got in; each may try again.
+    var reserved: [NodeID] = []
 
+    var isUsedUp: Bool { usesLeft == 0 }
     var id: InviteID { codeKeys.invite }
     var slot: UInt8 { codeKeys.slot }
+
+    func admits(_ guest: NodeID) -> Bool { !isUsedUp || reserved.contains(guest) }
 
     /// Whether a handshake's keys are those of the code or of the link.
     func owns(_ keys: ModeKeys) -> Bool {

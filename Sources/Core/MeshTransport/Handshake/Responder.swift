@@ -222,7 +222,9 @@ final class Responder {
                 due = nil
                 return entry.held = (message, mac, now + context.configuration.rosterHold)
             }
-            guard !context.admission.isPenalized(node, now: now) else {
+            guard invitations.invite(of: keys)?.admits(node) != false,
+                !context.admission.isPenalized(node, now: now)
+            else {
                 return drop(entry, now: now)
             }
             finish(entry, accepted, mac: mac, now: now)
@@ -267,7 +269,8 @@ final class Responder {
             peer.addUnconfirmed(keys, now: now)
             keys.dial = dialer.yield(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
-            keys.refusal = isRevoked ? .evicted : .roomFull
+            let serial: String = context.admission.serials[claim.nodeID]?.description ?? ""
+            keys.refusal = isRevoked ? (.evicted, serial) : (.roomFull, "")
             if refused.count >= 16 { context.release(refused.removeFirst(), now: now) }
             refused.append(keys)
         }

@@ -43,7 +43,7 @@ extension EngineRun {
             // A participation that had been taken out may live on the branch that was merged.
             lifecycle.replaceState(of: life)
         case .audit(.removed(let key, _)):
-            removals.note(key, at: life.node)
+            removals.note(key, at: life.node, roster: world.nodes[life.node].process?.roster)
             if world.nodes[life.node].process?.status.links.contains(where: {
                 $0.process.nodeID == key
             }) == true {
@@ -53,15 +53,23 @@ extension EngineRun {
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .left(let request),
             .removed(let request, _):
             answer(request, event)
-        case .joined(let request): answer(request, event)
+        case .joined(let request):
+            answer(request, event)
+            if guests.remove(life) != nil { leavers.remove(life.node) }
+        case .inviteUsed(let guest, _):
+            removals.noteInvitation(of: guest, roster: world.nodes[life.node].process?.roster)
+        case .invitedBack(let request, let granted):
+            answer(request, event)
+            try resume(life, granted: granted)
         case .joinFailed(let request, let why):
             world.note("join failed \(why)", node: life.node)
             answer(request, event)
+            guests.remove(life)
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
         case .view(let view) where view.members.count == 1: noteSoleView(view.epoch, of: life)
-        case .view, .inviteUsed, .inviteBurned, .messaging, .attachment,
-            .peer, .clock, .versionMismatch, .store, .audit, .invitedBack:
+        case .view, .inviteBurned, .messaging, .attachment,
+            .peer, .clock, .versionMismatch, .store, .audit:
             break
         }
     }
@@ -187,15 +195,15 @@ extension EngineRun {
     private func note(_ phase: RoomPhase, _ life: Life) throws(Violation) {
         world.note("room \(phase)", node: life.node)
         if let process = world.nodes[life.node].process { lives[process.process] = life }
+        if phase == .none { lifecycle.forget(life) }
         guard case .left(let exit) = phase else { return }
         if let process = world.nodes[life.node].process { clients.ledger.noteExit(process.process) }
         if exit == .evicted {
             guard outcasts.contains(life.node) else {
                 throw Violation(Removals.invariant, "\(life) was evicted, though nobody removed it")
             }
-            records[life.node] = nil
-            leavers.insert(life.node)
         }
+        if exit == .evicted || quitters.contains(life) { forgetRoom(of: life.node) }
         forgetRequests(of: life)
         lifecycle.forget(life)
     }

@@ -43,8 +43,13 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var removals: Removals = Removals()
     /// The key of each node that has run.
     var keys: [Int: NodeID] = [:]
-    /// The nodes that a member has begun to remove.
+    /// The nodes that a member has begun to remove, or that have begun to leave for good.
     var outcasts: Set<Int> = []
+    /// The processes that are leaving for good, and those that are following an invitation.
+    var quitters: Set<Life> = []
+    var guests: Set<Life> = []
+    /// The last roster of each node that is out of the room.
+    var formerRosters: [Int: Roster] = [:]
     /// Whether the nodes enter by invitation, or else by a copy of the founder's record.
     let usesCodes: Bool
     var conflicts: ListedConflicts = ListedConflicts()
@@ -107,7 +112,10 @@ package final class EngineRun: SimulationRun<EngineProcess> {
 
     override func rejoin(_ index: Int) throws(Violation) {
         joining[index] = nil
-        guard let record = records[index] else { return }
+        guard let record = records[index] else {
+            leavers.insert(index)
+            return
+        }
         leavers.remove(index)
         let state: RecoveredState? = try cluster.storedState(of: index)
         try perform(.resumeRoom(takeRequest(index, .control), record, state: state), on: index)
@@ -119,6 +127,12 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         else { return }
         outcasts.insert(index)
         try perform(.remove(takeRequest(author, .control), key), on: author)
+    }
+
+    override func quit(_ index: Int) throws(Violation) { try beginQuit(index) }
+
+    override func invite(_ index: Int, by author: Int) throws(Violation) {
+        try beginInvitation(of: index, by: author)
     }
 
     override func adoptPrimary(_ index: Int) throws(Violation) {
@@ -143,6 +157,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         // order: a filter keeps none
         pending = pending.filter { $0.value.life != life }
         joining[life.node] = nil
+        retries.remove(life.node)
         if departing.remove(life) != nil { departedAt = world.time }
     }
 
@@ -155,7 +170,11 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         .joined(separator: " | ")
     }
 
-    override func heal() { clients.isHurried = true }
+    override func heal() {
+        clients.isHurried = true
+        // A guest whose inviter is gone would wait for longer than a heal may take, so its user ends it.
+        for guest in guests.sorted() where guest == life(guest.node) { crash(guest.node) }
+    }
 
     override func unfinished() -> String? {
         for node in world.nodes where node.process != nil && !leavers.contains(node.index) {

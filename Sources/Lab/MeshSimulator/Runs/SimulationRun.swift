@@ -158,6 +158,12 @@ package class SimulationRun<Process: MeshProcess> {
     /// Lets one member remove another.
     func remove(_ index: Int, by author: Int) throws(Violation) {}
 
+    /// Lets a node leave the room for good.
+    func quit(_ index: Int) throws(Violation) {}
+
+    /// Lets a member invite a node that is out of the room.
+    func invite(_ index: Int, by author: Int) throws(Violation) {}
+
     /// Forgets what a life that is over waited for.
     func end(_ life: Life) {}
 
@@ -523,6 +529,8 @@ package class SimulationRun<Process: MeshProcess> {
         case .restart(let index): try restart(index)
         case .leave(let index): try leave(index)
         case .remove(let index, let author): try remove(index, by: author)
+        case .quit(let index): try quit(index)
+        case .invite(let index, let author): try invite(index, by: author)
         }
     }
 

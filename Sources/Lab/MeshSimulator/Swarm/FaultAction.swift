@@ -59,6 +59,10 @@ package enum FaultAction: Hashable, Sendable {
     case icmp(forgedPercent: Int)
     /// One member removes another from the room.
     case remove(Int, by: Int)
+    /// A node leaves the room for good, and forgets its secrets.
+    case quit(Int)
+    /// A member invites a node that has quit or was removed.
+    case invite(Int, by: Int)
 }
 
 extension FaultAction: CustomStringConvertible {
@@ -108,6 +112,8 @@ extension FaultAction: CustomStringConvertible {
         case .rollback(let node, let writes): "rollback n\(node) \(writes)"
         case .icmp(let percent): "icmp \(percent)%"
         case .remove(let node, let author): "remove n\(author)->n\(node)"
+        case .quit(let node): "quit n\(node)"
+        case .invite(let node, let author): "invite n\(author)->n\(node)"
         }
     }
 

@@ -333,6 +333,10 @@ extension FaultAction {
         case "remove" where rest.count == 1:
             guard let cut = cut(rest[0]) else { throw trouble(words) }
             return .remove(cut.to, by: cut.from)
+        case "invite" where rest.count == 1:
+            guard let cut = cut(rest[0]) else { throw trouble(words) }
+            return .invite(cut.to, by: cut.from)
+        case "quit": return .quit(try node(words, count: 2))
         case "clone": return .clone(try node(words, count: 2))
         case "unclone": return .endClone(try node(words, count: 2))
         default: throw trouble(words)

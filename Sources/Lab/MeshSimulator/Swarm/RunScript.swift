@@ -136,6 +136,10 @@ extension FaultAction {
         case .remove(let node, let author):
             guard let node = name(node), let author = name(author) else { return nil }
             return .remove(node, by: author)
+        case .invite(let node, let author):
+            guard let node = name(node), let author = name(author) else { return nil }
+            return .invite(node, by: author)
+        case .quit(let node): return name(node).map { .quit($0) }
         case .crash(let node): return name(node).map { .crash($0) }
         case .restart(let node): return name(node).map { .restart($0) }
         case .pause(let node, let length): return name(node).map { .pause($0, for: length) }

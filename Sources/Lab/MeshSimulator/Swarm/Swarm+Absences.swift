@@ -50,4 +50,31 @@ extension Swarm {
         }
         return script
     }
+
+    /// Takes one node out of the room again and again, and invites it back.
+    ///
+    /// It quits or is removed, while it is online, cut off or switched off.
+    static func returns(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        var random: SeededGenerator = seed.stream("swarm.comebacks")
+        let others: [Int] = (0..<swarm.nodes).filter { $0 != swarm.anchor }
+        guard swarm.has(.returns), let node = others.randomElement(using: &random) else {
+            return []
+        }
+        let hosts: [Int] = (0..<swarm.nodes).filter { $0 != node }
+        var script: [PlannedFault] = []
+        var time: Instant = swarm.safety.lowerBound
+        while time < swarm.safety.upperBound {
+            let removal: FaultAction = .remove(node, by: random.pick(hosts))
+            let cut: FaultAction = .partition(.isolating(node))
+            let steps: [FaultAction] = random.pick([
+                [removal], [.quit(node)], [cut, .quit(node), .heal], [cut, removal, .heal],
+                [.crash(node), removal, .restart(node)],
+            ])
+            for action in steps + [.invite(node, by: random.pick(hosts))] {
+                time += random.duration(in: .milliseconds(100)...(.milliseconds(2500)))
+                script.append(PlannedFault(time: time, action: action))
+            }
+        }
+        return script
+    }
 }

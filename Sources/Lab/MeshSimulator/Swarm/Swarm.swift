@@ -20,7 +20,7 @@ package struct Swarm: Sendable {
         // These two are drawn for a ``Shape/small`` run alone.
         case orderedJitter, slots
         // These and `move` are drawn for a ``Shape/hosts`` run.
-        case multihoming, firewall, limits, absence
+        case multihoming, firewall, limits, absence, returns
         // So are these; those after `disks` need it.
         case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback
     }
@@ -103,7 +103,7 @@ package struct Swarm: Sendable {
         let ofTime: [Class] = [.limits, .absence]
         let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + uneven + ofDisks + ofTime).contains($0)
+            !(Self.wideClasses + rare + uneven + ofDisks + ofTime + [.returns]).contains($0)
                 && ![.multihoming, .firewall, .removal, .icmp].contains($0) && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
@@ -115,6 +115,7 @@ package struct Swarm: Sendable {
         if hasHosts, generator.mixed("swarm.limits") < 60 {
             classes += ofTime.filter { $0 == .limits || generator.mixed("swarm.\($0)") < 60 }
         }
+        if hasHosts, generator.mixed("swarm.returns") < 25 { classes.append(.returns) }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if isWide, generator.mixed("swarm.icmp") < 25 { classes.append(.icmp) }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
@@ -138,7 +139,7 @@ package struct Swarm: Sendable {
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
-            Self.damage, Self.errors, Self.absences,
+            Self.damage, Self.errors, Self.absences, Self.returns,
         ] {
             script += part(self, generator)
         }
@@ -191,7 +192,7 @@ package struct Swarm: Sendable {
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
             case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp,
-                .hungDisk, .rollback, .limits, .absence:
+                .hungDisk, .rollback, .limits, .absence, .returns:
                 break
             }
         }

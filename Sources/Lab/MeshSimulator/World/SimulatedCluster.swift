@@ -17,6 +17,8 @@ package final class SimulatedCluster<Process: MeshProcess> {
         case restart(Int)
         case leave(Int)
         case remove(Int, by: Int)
+        case quit(Int)
+        case invite(Int, by: Int)
     }
 
     package let world: World<Process>
@@ -126,6 +128,8 @@ package final class SimulatedCluster<Process: MeshProcess> {
         case .restart(let node): return .restart(node)
         case .leave(let node): return world.nodes[node].process == nil ? nil : .leave(node)
         case .remove(let node, let author): return .remove(node, by: author)
+        case .quit(let node): return world.nodes[node].process == nil ? nil : .quit(node)
+        case .invite(let node, let author): return .invite(node, by: author)
         case .endClone(let node): return clone(of: node).map(Consequence.crash)
         case .clone(let node):
             let machine: Int = clone(of: node) ?? addClone(of: node)

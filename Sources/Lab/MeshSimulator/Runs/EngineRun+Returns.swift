@@ -1,0 +1,51 @@
+import MeshConsensus
+import MeshCrypto
+import MeshEngine
+import MeshTransport
+import MeshWire
+
+// Members that leave for good or are removed, and are invited again.
+extension EngineRun {
+    /// Leaves the room for good; a node with a disk keeps its state for a later invitation.
+    func beginQuit(_ index: Int) throws(Violation) {
+        guard records[index] != nil, !world.nodes[index].isPaused else { return }
+        // The others refuse the node from now on, even if it crashes before it has left.
+        outcasts.insert(index)
+        quitters.insert(life(index))
+        try leave(index)
+    }
+
+    /// Lets a member invite a node that is out of the room, which joins with a new process.
+    func beginInvitation(of index: Int, by author: Int) throws(Violation) {
+        guard records[index] == nil, !guests.contains(life(index)), !world.nodes[index].isPaused,
+            !world.nodes[author].isPaused, !leavers.contains(author),
+            world.nodes[author].process?.role == .member
+                || world.nodes[author].process?.role == .leader,
+            let room = records[author]?.secret.room
+        else { return }
+        let invite: UInt64 = takeRequest(author, .control)
+        try perform(.openInvite(invite), on: author)
+        guard case .inviteOpened(_, let open)? = answers[invite] else { return }
+        try restart(index)
+        guests.insert(life(index))
+        let stored: [RoomID] = try cluster.storedState(of: index) == nil ? [] : [room]
+        let target: JoinTarget = .code(open.code, near: world.nodes[author].address)
+        try perform(.join(takeRequest(index, .control), target, stored: stored), on: index)
+    }
+
+    /// Resumes a stored room with what an inviter has granted, as a node does.
+    func resume(_ life: Life, granted: RoomRecord) throws(Violation) {
+        var record: RoomRecord = granted
+        record.policy = policy
+        if let known = formerRosters[life.node] { record.roster?.merge(known) }
+        records[life.node] = record
+        guests.remove(life)
+        try rejoin(life.node)
+    }
+
+    /// Forgets the record of a node that is out of the room for good.
+    func forgetRoom(of index: Int) {
+        formerRosters[index] = records.removeValue(forKey: index)?.roster
+        leavers.insert(index)
+    }
+}
