@@ -21,9 +21,11 @@ struct PlaybackTests {
         try await withSample("tour", mode, environment: wrapPlayer(in: folder)) { ada, bob in
             ada.tell("start Fossils")
             for peer in [ada, bob] { try await peer.hears("visitors 2") }
-            ada.tell("play \(TestFilm.path)")
-            bob.tell("play \(copy)")
-            for peer in [ada, bob] { try await peer.expect("playing") }
+            // A new item is paused for a moment, and a player that joins just then follows that.
+            for (peer, path) in [(ada, TestFilm.path), (bob, copy)] {
+                peer.tell("play \(path)")
+                try await peer.expect("playing")
+            }
 
             let players = try FileManager.default.contentsOfDirectory(atPath: folder)
                 .compactMap { pid_t($0) }
