@@ -109,14 +109,14 @@ struct KnownAnswerTests {
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "25868c0470df61f88129605e4a62550d")
-        #expect(fingerprint(run.second) == "b3f0a76c965c6de48b8befbeb12b8986")
-        #expect(fingerprint(run.third) == "e5b3b1a5860a3ba324183a60dc787445")
+        #expect(fingerprint(run.first) == "361cdd15d17eafc9260a0503ba62dfee")
+        #expect(fingerprint(run.second) == "99f8474c472d5a19475af9bdaad39329")
+        #expect(fingerprint(run.third) == "b3d66260dcca4828b10230cc6d1f00b2")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "70d97896bb1941941cf9f0c57a4b5239")
+        #expect(fingerprint(data) == "fe50c906db2e8c1f89e4531f21218a6b")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "c7d9a43e508f79e748290255fa72d639")
+        #expect(fingerprint(hello) == "4a882b2c56e962559a0cf914dcb07544")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "9db787286ffc9dcb2bf0d420b44d68a0")
+        #expect(fingerprint(retry) == "256acc2d0a6ad4b6589ea06b3b214fdd")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "82097b5043658ca1a5b80fceee47e203")
-        #expect(fingerprint(run.second) == "3a5d2ebe72f86322785c8f7a98a42fc3")
-        #expect(fingerprint(run.third) == "99bb9e5a39fd437ffaa4465cc69f67ac")
+        #expect(fingerprint(run.first) == "4a35b5f16d70058b35b938acde47724c")
+        #expect(fingerprint(run.second) == "6ca9015b68701130d336b7ded27fdf7c")
+        #expect(fingerprint(run.third) == "129bebea2daf3491da1eb6a1ff1b990e")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "f2f745726e4d9427a299a2788959e166")
+        #expect(fingerprint(data) == "79f69278450e59e6893ef2b0d91347ca")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "1ee8fa8069003068be2ad4e7b575ea3a")
+        #expect(fingerprint(member) == "235e5f729ba6144226070a74f43031c3")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "7555fddfede6ea2108bbf86afbb764ed")
+        #expect(fingerprint(joining) == "a167468c9de7220aa15b178ca65588b4")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -1,5 +1,7 @@
+import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshTransport
 import MeshWire
 import Testing
 
@@ -37,6 +39,32 @@ struct InvitationRetryTests {
         world.run(.seconds(5))
         world.command(1, .join(9, .code(code, near: nil)))
         #expect(!world.run(for: .seconds(40)) { world.joined(1, 9) })
+    }
+
+    @Test(
+        "a member that left unheard can return while its inviter still dials it",
+        arguments: 1...200
+    )
+    func inviterStillDials(seed: Int) throws {
+        let world = EngineWorld(nodes: 3, seed: UInt64(seed), delay: .microseconds(100))
+        func join(_ guest: Int, _ request: UInt64) throws -> Bool {
+            world.command(0, .openInvite(request))
+            world.command(
+                guest,
+                .join(request, .code(try #require(world.code(of: request)), near: nil))
+            )
+            return world.run(for: .seconds(3)) { world.joined(guest, request) }
+        }
+        world.command(0, .createRoom(1, name: "den", policy: .majority))
+        world.run(.milliseconds(100))
+        try #require(try join(1, 2) && join(2, 3))
+        world.passes = { $0 != 2 && $1 != 2 }
+        world.run(.seconds(2) + .milliseconds(7 * seed))
+        world.command(2, .leaveRoom(4, isFinal: true))
+        try #require(world.run { world.nodes[2].engine.room == nil })
+        world.run(.milliseconds(seed % 8 * 30))
+        world.passes = { _, _ in true }
+        #expect(try join(2, 5))
     }
 
     @Test("another guest with the same code stays out")

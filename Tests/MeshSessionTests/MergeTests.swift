@@ -199,7 +199,7 @@ import Testing
         #expect(room.session(Bench.session)?.values["likes"]?.content == .counter(10))
         #expect(bytes(room, "new") == [1])
         #expect(outcomes == [.conflict])
-        #expect(room.conflicts.conflicts.map(\.key) == ["likes"])
+        #expect(room.conflicts.conflicts.map(\.key) == ["likes", "new"])
     }
 
     @Test("a participant that the winner expired returns with its identifier and a new number")

@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshFaults
 import MeshSimulator
 import MeshWire

@@ -73,7 +73,7 @@ extension Node {
         guard !Task.isCancelled else { throw .cancelled }
         let event: Event? = await perform(cancellation: .ignored) { .remove($0, member) }
         guard case .removed(_, let isDone)? = event else { throw abandoned }
-        guard isDone || !driver.engine.lacksMajority else {
+        guard isDone || !driver.engine.mayBeWithMajority(member) else {
             throw HuddleError(
                 .refused,
                 "cannot remove \(member.shortFingerprint): this node is not with the room's majority",

@@ -10,7 +10,7 @@ struct Candidate: Sendable {
         case abandon
         /// Abandon for lack of a quorum.
         case backOff
-        /// Abandon, because all that were asked have promised and are still too few.
+        /// Abandon, because all that can be reached have promised and are still too few.
         case tooFew
         /// Abandon, because a member still hears the leader.
         case yield
@@ -187,8 +187,8 @@ struct Candidate: Sendable {
                 || quorum != nil && !proposal.awaits($0)
         }) {
             guard context.log.isPromiseStored else { return .wait }
-            return quorum.map { chooseLog(of: $0, &context) }
-                ?? (missing.isEmpty ? .tooFew : .backOff)
+            if let quorum { return chooseLog(of: quorum, &context) }
+            return missing.contains(where: context.peers.isReachable) ? .backOff : .tooFew
         }
         let dropped: [ProcessID] = silent.filter { !proposal.outside.contains($0) }
         if !dropped.isEmpty {

@@ -43,11 +43,12 @@ extension Engine {
         RosterExchange.send(update, to: peers, endpoint: &endpoint, now: now)
     }
 
-    /// Whether the room follows the majority, and another part of it may be the one that has it.
-    package var lacksMajority: Bool {
+    /// Whether the room follows the majority, and a node may be in another part of it that has that.
+    package func mayBeWithMajority(_ node: NodeID) -> Bool {
         let isSuspended: Bool = inspectConsensus { $0.role == .suspended } ?? false
         let isPrimary: Bool = view?.primary == true
-        return policy?.isMajority == true && (isSuspended || !isPrimary)
+        let isHere: Bool = view?.members.contains { $0.process.nodeID == node } == true
+        return policy?.isMajority == true && (isSuspended || !isPrimary && !isHere)
     }
 
     mutating func sendRoster(to peers: [NodeID], now: Instant) {
@@ -84,7 +85,7 @@ extension Engine {
         guard case .member = membership, let roster, dismissal == nil, target != process.nodeID,
             roster.serials[target] != nil || roster.isOpen,
             // A minority could otherwise end a working room; closing an open roster removes no member.
-            !lacksMajority || target == .zero
+            !mayBeWithMajority(target) || target == .zero
         else { return events.append(.removed(request, isDone: false)) }
         let isNeeded: Bool =
             view.map { view in
@@ -135,7 +136,7 @@ extension Engine {
         else { return }
         dismissal = nil
         // A target that has not left is out of reach, and may have the majority.
-        guard link(due.target) == nil || due.isAdopted || !lacksMajority else {
+        guard link(due.target) == nil || due.isAdopted || !mayBeWithMajority(due.target) else {
             return events.append(.removed(due.request, isDone: false))
         }
         next.merge(due.removal)

@@ -195,10 +195,21 @@ final class PeerTable {
             }
             peer.grant.bytes = bytes
             context.events.append(.granted(secret, by: peer.nodeID))
-        case .close(let reason, _): end(peer, .closed(reason), now: now)
+        case .close(let reason, _): receiveClose(reason, from: peer, now: now)
         default: router.receive(frame, from: peer, on: path, now: now)
         }
         return true
+    }
+
+    /// Ends a connection, but not the handshake of a process that has replaced the sender.
+    private func receiveClose(_ reason: CloseReason, from peer: Peer, now: Instant) {
+        let sender: UInt64 = peer.incarnation
+        guard peer.isConnected, peer.unconfirmed.contains(where: { $0.incarnation != sender })
+        else {
+            return end(peer, .closed(reason), now: now)
+        }
+        finishConnection(of: peer, .closed(reason), now: now)
+        for keys in peer.allKeys where keys.incarnation == sender { peer.forget(keys, now: now) }
     }
 
     // MARK: Timers and packets out

@@ -214,7 +214,10 @@ final class Responder {
                 acceptsOwnIdentity: keys.mode == .code
             )
             let node: NodeID = accepted.peer.nodeID
-            guard !dialer.prevails(over: node, at: source, now: now) else { return }
+            // A guest has no room secret, so it will never answer this node's own dial.
+            guard keys.mode != .member || !dialer.prevails(over: node, at: source, now: now) else {
+                return
+            }
             guard
                 keys.mode != .member || peers.isAllowed(node)
                     || context.admission.revoked.contains(node)
