@@ -18,11 +18,11 @@ extension [LineageView] {
     /// Returns the newest `count` views and those around the start of each absence.
     func trimmed(toNewest count: Int, keeping absences: Absences) -> [LineageView] {
         guard self.count > count else { return self }
-        var parents: [Epoch: [Epoch]] = [:]
-        for view in self { parents[view.epoch] = view.parents }
+        var graph: [Epoch: [Epoch]] = [:]
+        for view in self { graph[view.epoch] = view.parents }
         var kept: Set<Epoch> = Set(suffix(count).map(\.epoch))
         for since in Set(absences.records.map(\.since)) {
-            kept.formUnion(surroundings(of: since, parents: parents))
+            kept.formUnion(surroundings(of: since, graph: graph))
         }
         // A view's epoch is higher than its parents', so each parent is resolved before its children.
         var replacements: [Epoch: [Epoch]] = [:]
@@ -38,11 +38,11 @@ extension [LineageView] {
         }
     }
 
-    private func surroundings(of epoch: Epoch, parents: [Epoch: [Epoch]]) -> [Epoch] {
+    private func surroundings(of epoch: Epoch, graph: [Epoch: [Epoch]]) -> [Epoch] {
         var (found, next): ([Epoch], Int) = ([epoch], 0)
         while next < found.count, found.count < Self.viewsPerAbsence - 1 {
-            let earlier: [Epoch] = parents[found[next]] ?? []
-            found += earlier.filter { parents[$0] != nil && !found.contains($0) }
+            let earlier: [Epoch] = graph[found[next]] ?? []
+            found += earlier.filter { graph[$0] != nil && !found.contains($0) }
             next += 1
         }
         let child: Epoch? = lazy.filter { $0.parents.contains(epoch) }.map(\.epoch).min()
