@@ -55,7 +55,7 @@ struct LongRunningRoomTests {
         try room[2].shell("huddle adopt; huddle remove ada")
     }
 
-    @Test("a member that has left is not listed, and can be invited again")
+    @Test("a member that has left is not listed, and can be invited again or removed")
     func departure() throws {
         let room = try Household(["ada", "bob", "cy"])
         for _ in 0..<2 {
@@ -64,6 +64,9 @@ struct LongRunningRoomTests {
             try room[1].shell("huddle join '\(room.link())'")
             try room[2].eventually("huddle peers | grep 'bob.*connected'")
         }
+        try room[1].shell("huddle leave")
+        try room[0].eventually("! huddle peers | grep bob")
+        #expect(try room[0].shell("huddle remove bob").contains("new secret"))
     }
 
     @Test("a node that has lost its database does not replace a backup")

@@ -74,6 +74,20 @@ struct RosterTests {
         #expect(members(roster) == [0, 1, 2])
     }
 
+    @Test("an old copy's departure does not end an admission made after it was forgotten")
+    func forgottenDeparture() {
+        var (roster, old) = (room(), room())
+        for guest in keys[3..<73] {
+            roster.admit(guest.nodeID, as: .member, by: keys[0])
+            _ = roster.resign(guest)
+            if guest.nodeID == keys[3].nodeID { old = roster }
+            roster.prune(keeping: [])
+        }
+        #expect(roster.admit(keys[3].nodeID, as: .member, by: keys[0])?.serial == 1)
+        roster.merge(old)
+        #expect(members(roster) == [0, 1, 2, 3])
+    }
+
     @Test("members can come and go more often than the roster has room for certificates")
     func turnover() {
         var roster = room()

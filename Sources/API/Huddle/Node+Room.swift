@@ -44,6 +44,9 @@ extension Node {
     /// The permanent keys that may connect, whether or not they are listed in ``members``.
     package var admittedKeys: [NodeID] { driver.engine.roster?.permanentMembers ?? [] }
 
+    /// The keys that have left the room for good, sorted.
+    package var departedKeys: [NodeID] { driver.engine.roster?.departed.sorted() ?? [] }
+
     /// The keys that were removed from the room, and their programs.
     package var revokedKeys: Set<NodeID> { driver.engine.roster?.revoked ?? [] }
 

@@ -58,7 +58,10 @@ extension Engine {
 
     mutating func dialFailed(_ dial: DialID, _ failure: JoinFailure, now: Instant) {
         // A node that is leaving for good is refused too, though nobody has removed it.
-        if failure == .refused(.evicted), roster?.departed.contains(process.nodeID) == false {
+        let isLeaving: Bool = if case .leaving = membership { true } else { false }
+        if failure == .refused(.evicted), let roster,
+            !(isLeaving && roster.departed.contains(process.nodeID))
+        {
             return leftRoom(.evicted, now: now)
         }
         guard case .searching(var attempt) = membership, attempt.dials.contains(dial) else {

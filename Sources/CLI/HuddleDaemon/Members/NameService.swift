@@ -58,8 +58,8 @@ actor NameService: LoopActor {
         saveParticipants()
     }
 
-    /// Returns the members as they are now, and remembers their names.
-    func directory() async -> MemberDirectory {
+    /// Returns the members as they are now, and remembers their names; `former` are listed as offline.
+    func directory(adding former: [NodeID] = []) async -> MemberDirectory {
         // A restarted node can be listed twice, and its running process has its present name.
         let members: [Member] = await node.members
         var seen: Set<NodeID> = []
@@ -82,7 +82,7 @@ actor NameService: LoopActor {
                 owner: member.owner
             )
         }
-        for key in await node.admittedKeys where !seen.contains(key) {
+        for key in await node.admittedKeys + former where !seen.contains(key) {
             entries.append(
                 MemberDirectory.Entry(
                     key: key,

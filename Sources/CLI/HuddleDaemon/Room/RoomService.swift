@@ -151,7 +151,11 @@ actor RoomService: LoopActor {
     /// Removes the member with this name, fingerprint or start of a fingerprint.
     func remove(_ text: String) async throws -> MemberKey {
         let room: Room = try await node.requireRoom()
-        let directory: MemberDirectory = await names.directory()
+        var directory: MemberDirectory = await names.directory()
+        // Removing a member that has left still replaces the secret that it knew.
+        if (try? directory.resolve(text, in: .members)) == nil {
+            directory = await names.directory(adding: node.departedKeys)
+        }
         let key: NodeID = try directory.resolve(text, in: .members)
         try await room.remove(key)
         return directory.describe(key)

@@ -61,6 +61,13 @@ struct Certificate: Sendable {
 
     var encoded: [UInt8] { fields + signature.bytes }
 
+    /// Whether this departure covers a certificate, which may be itself.
+    ///
+    /// A key whose departure was forgotten starts at serial 1 again, but with a higher ordinal.
+    func ends(_ other: Certificate) -> Bool {
+        subject == other.subject && other.serial <= serial && other.ordinal <= ordinal
+    }
+
     mutating func sign(as issuer: Identity, room: RoomID) {
         signature = issuer.sign(.roster, room: room, fields)
     }

@@ -19,7 +19,7 @@ package struct Roster: Sendable {
     /// The keys that were members, or were admitted by one that had been removed.
     package private(set) var revoked: Set<NodeID> = []
     /// The keys that have left for good, and were not removed.
-    private(set) var departed: Set<NodeID> = []
+    package private(set) var departed: Set<NodeID> = []
     /// The issuer of each program's certificate.
     package private(set) var owners: [NodeID: NodeID] = [:]
     /// Equal for rosters with equal contents.
@@ -196,9 +196,7 @@ package struct Roster: Sendable {
         }
         var dropped: Set<Digest> = Set(oldest(unused, beyond: Self.temporaryLimit).map(\.id))
         for departure in oldest(departures, beyond: Self.departureLimit) {
-            let ended: [Digest] = certificates.filter {
-                $0.subject == departure.subject && $0.serial <= departure.serial
-            }.map(\.id)
+            let ended: [Digest] = certificates.filter(departure.ends).map(\.id)
             if !ended.contains(where: parents.contains) { dropped.formUnion(ended) }
         }
         certificates.removeAll { dropped.contains($0.id) || dropped.contains($0.parent) }
@@ -217,12 +215,6 @@ package struct Roster: Sendable {
         }
     }
 
-    /// The highest serial that each key has given up by leaving.
-    private var departures: [NodeID: UInt32] {
-        let all: [Certificate] = certificates.filter { $0.kind == .departure }
-        return Dictionary(all.map { ($0.subject, $0.serial) }, uniquingKeysWith: max)
-    }
-
     /// Derives the members and the digests.
     private mutating func evaluate() {
         // For each authentic certificate, its subject and the removals that revoke it.
@@ -230,7 +222,7 @@ package struct Roster: Sendable {
             .zero: (.zero, founder == .zero ? removals : [])
         ]
         (members, owners, valid) = ([], [:], [])
-        let departures: [NodeID: UInt32] = departures
+        let departures: [Certificate] = certificates.filter { $0.kind == .departure }
         var left: Set<NodeID> = []
         for certificate in certificates where certificate.kind != .departure {
             guard let issuer = authentic[certificate.parent],
@@ -245,7 +237,7 @@ package struct Roster: Sendable {
             }
             authentic[certificate.id] = (certificate.subject, revokers)
             guard revokers.isEmpty else { continue }
-            guard certificate.serial > departures[certificate.subject] ?? 0 else {
+            guard !departures.contains(where: { $0.ends(certificate) }) else {
                 left.insert(certificate.subject)
                 continue
             }
