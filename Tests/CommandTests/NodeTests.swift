@@ -241,7 +241,7 @@ struct NodeTests {
             let outcome = try ben.run("join", "\(wrong)\(symbol)", "--at", "127.0.0.1:\(port)")
             guard outcome.code != 2 else { continue }
             #expect(outcome.code == 1)
-            #expect(outcome.errors.contains("wrong, already used, or expired"), "\(outcome.errors)")
+            #expect(outcome.errors.contains("wrong, already used or expired"), "\(outcome.errors)")
             break
         }
         let right = try ben.run("join", code, "--at", "127.0.0.1:\(port)")
