@@ -16,24 +16,9 @@ struct RoomMerge {
     let members: [ProcessID]
     private let revisions: RevisionComparison
     private(set) var patch = RoomPatch()
-    /// What became of each value that the loser changed.
-    private var fates: [Slot: MergeOutcome] = [:]
+    private var values: ValueMerge
     /// Sessions of the loser's whose values went into the winner's session of the same slot.
     private var folded: [SessionID] = []
-    /// Keys that the loser deleted; the states do not show this if the base is unknown.
-    private var deleted: Set<Slot> = []
-    /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
-    private var incremented: Set<Slot> = []
-
-    private struct Slot: Hashable {
-        var session: SessionID
-        var key: [UInt8]
-
-        init(_ session: SessionID, _ key: String) {
-            self.session = session
-            self.key = Array(key.utf8)
-        }
-    }
 
     init(_ branch: LosingBranch, ours: RoomState, theirs: RoomState) {
         base = branch.base as? RoomState
@@ -41,17 +26,7 @@ struct RoomMerge {
         self.theirs = theirs
         members = branch.members.sorted()
         revisions = RevisionComparison(history: branch.history)
-        for command in branch.commands.map(\.command) {
-            switch try? RoomCommand(type: command.type, payload: command.payload) {
-            case .delete(let key, _): deleted.insert(Slot(command.session, key))
-            case .edit(let edits):
-                for edit in edits where edit.value == nil {
-                    deleted.insert(Slot(command.session, edit.key))
-                }
-            case .add(let key, _): incremented.insert(Slot(command.session, key))
-            default: break
-            }
-        }
+        values = ValueMerge(branch, freeBytes: SessionLimits.stateBytes - ours.byteCount)
         mergeProfiles()
         mergeSessions()
         mergeConflicts()
@@ -165,7 +140,7 @@ struct RoomMerge {
                 ]
             )
         )
-        for key in listChangedValues(of: session) { fates[Slot(session.id, key)] = .conflict }
+        for key in listChangedValues(of: session) { values.drop(key, of: session.id) }
     }
 
     /// Lists the values written since the fork to a session that ends, and returns their keys.
@@ -173,7 +148,9 @@ struct RoomMerge {
     private mutating func listChangedValues(of session: RoomSession) -> [String] {
         let old: ValueTable? = base?.session(session.id)?.values
         let keys: [String] = session.values.entries.filter { $0.value != old?[$0.key] }.map(\.key)
-        for key in keys { list(session.id, key, old?[key], kept: nil, lost: session.values[key]) }
+        patch.conflicts += keys.map {
+            Conflict(value: $0, in: session.id, base: old?[$0], kept: nil, lost: session.values[$0])
+        }
         return keys
     }
 
@@ -182,7 +159,7 @@ struct RoomMerge {
     /// Its participants do not: each is offered the winner's session and joins it by its own will.
     private mutating func fold(_ session: RoomSession, into mine: RoomSession) {
         var changes = RoomPatch.Session(id: mine.id)
-        mergeValues(of: session, into: mine, nil, &changes)
+        changes.values = values.merge(session, into: mine, from: nil, conflicts: &patch.conflicts)
         mergeJournal(of: session, into: mine, nil, &changes)
         folded.append(session.id)
         if !changes.isEmpty { patch.sessions.append(changes) }
@@ -215,7 +192,12 @@ struct RoomMerge {
             changes.bans.append(ban)
         }
         changes.kicked = session.kicked.filter { !mine.kicked.contains($0) }
-        mergeValues(of: session, into: mine, before, &changes)
+        changes.values = values.merge(
+            session,
+            into: mine,
+            from: before,
+            conflicts: &patch.conflicts
+        )
         mergeJournal(of: session, into: mine, before, &changes)
         if session.activity != mine.activity, base == nil || session.activity != before?.activity {
             patch.conflicts.append(
@@ -261,186 +243,6 @@ struct RoomMerge {
         }
         let room = Limits.participants - mine.participants.count + changes.left.count
         if changes.joined.count > room { changes.joined.removeLast(changes.joined.count - room) }
-    }
-
-    // MARK: Values
-
-    private mutating func mergeValues(
-        of session: RoomSession,
-        into mine: RoomSession,
-        _ before: RoomSession?,
-        _ changes: inout RoomPatch.Session
-    ) {
-        var keys = session.values.entries.map(\.key)
-        let former: [String] = ((base == nil ? mine : before)?.values.entries ?? []).map(\.key)
-        keys += former.filter { session.values[$0] == nil }
-        for key in keys {
-            let theirs = session.values[key]
-            let ours = mine.values[key]
-            let slot = Slot(session.id, key)
-            guard base != nil else {
-                mergeWithoutBase(key, of: session, into: mine, &changes)
-                continue
-            }
-            let old = before?.values[key]
-            guard theirs != old else { continue }
-            let isSum: Bool =
-                if case .counter? = theirs?.content { incremented.contains(slot) } else { false }
-            if ours == old {
-                changes.values.append(.init(key: key, theirs))
-                fates[slot] = .applied
-            } else if ours?.content == theirs?.content, !isSum {
-                fates[slot] = .joined
-            } else if let joined = Self.join(old?.content, ours?.content, theirs?.content) {
-                if joined != ours?.content {
-                    changes.values.append(
-                        .init(key: key, content: joined, author: theirs?.author ?? .zero)
-                    )
-                }
-                fates[slot] = .joined
-            } else if ours == nil {
-                // They updated what was deleted here: the update stays, the delete is said.
-                changes.values.append(.init(key: key, theirs))
-                fates[slot] = .applied
-                list(mine.id, key, old, kept: theirs, lost: nil)
-            } else {
-                fates[slot] = .conflict
-                list(mine.id, key, old, kept: ours, lost: theirs)
-            }
-        }
-        bound(&changes, of: mine, session.id)
-    }
-
-    /// Merges one value when neither branch has kept the state at the fork.
-    private mutating func mergeWithoutBase(
-        _ key: String,
-        of session: RoomSession,
-        into mine: RoomSession,
-        _ changes: inout RoomPatch.Session
-    ) {
-        let slot: Slot = Slot(session.id, key)
-        let (ours, theirs): (StoredValue?, StoredValue?) = (mine.values[key], session.values[key])
-        // A session that is folded into another one never had that one's values.
-        guard theirs != nil || session.id == mine.id else { return }
-        // Equal sums can come from different additions.
-        guard ours?.content != theirs?.content || ours != theirs && incremented.contains(slot)
-        else {
-            fates[slot] = .joined
-            return
-        }
-        var verdict: RevisionComparison.Verdict = revisions.compare(
-            winner: ours,
-            loser: theirs,
-            isSameSession: session.startedAt == mine.startedAt
-        )
-        if theirs == nil, verdict == .keepWinners, deleted.contains(slot) { verdict = .conflict }
-        switch verdict {
-        case .keepWinners: break
-        case .takeLosers:
-            changes.values.append(.init(key: key, theirs))
-            fates[slot] = .applied
-        case .undecided where ours == nil:
-            changes.values.append(.init(key: key, theirs))
-            fates[slot] = .applied
-            list(mine.id, key, nil, kept: theirs, lost: nil)
-        case .undecided, .conflict:
-            fates[slot] = .conflict
-            list(mine.id, key, nil, kept: ours, lost: theirs)
-        }
-    }
-
-    private mutating func list(
-        _ session: SessionID,
-        _ key: String,
-        _ base: StoredValue?,
-        kept: StoredValue?,
-        lost: StoredValue?
-    ) {
-        patch.conflicts.append(
-            Conflict(
-                session: session,
-                subject: .value,
-                key: key,
-                base: base?.content,
-                kept: .init(kept),
-                lost: [.init(lost)]
-            )
-        )
-    }
-
-    /// Counters and sets that both changed from one state; `nil` if they cannot be joined.
-    private static func join(
-        _ base: ValueContent?,
-        _ ours: ValueContent?,
-        _ theirs: ValueContent?
-    ) -> ValueContent? {
-        switch (base, ours, theirs) {
-        case (nil, .counter(let mine)?, .counter(let other)?):
-            let (sum, isOverflow) = mine.addingReportingOverflow(other)
-            return isOverflow ? nil : .counter(sum)
-        case (.counter(let old)?, .counter(let mine)?, .counter(let other)?):
-            let (growth, isFar) = other.subtractingReportingOverflow(old)
-            let (sum, isOverflow) = mine.addingReportingOverflow(growth)
-            return isFar || isOverflow ? nil : .counter(sum)
-        case (nil, .set(let mine)?, .set(let other)?):
-            return .set(union(mine, other))
-        case (.set(let old)?, .set(let mine)?, .set(let other)?):
-            let removed = old.filter { !other.contains($0) }
-            let kept = mine.filter { !removed.contains($0) }
-            return .set(union(kept, other.filter { !old.contains($0) }))
-        default: return nil
-        }
-    }
-
-    private static func union(_ left: [[UInt8]], _ right: [[UInt8]]) -> [[UInt8]] {
-        (left + right.filter { !left.contains($0) }).sorted { $0.lexicographicallyPrecedes($1) }
-    }
-
-    /// What the winner's table has no room for becomes a conflict.
-    private mutating func bound(
-        _ changes: inout RoomPatch.Session,
-        of mine: RoomSession,
-        _ session: SessionID
-    ) {
-        var table = mine.values
-        var room = SessionLimits.stateBytes - ours.byteCount
-        var kept: [RoomPatch.Value] = []
-        for value in changes.values {
-            var next = table
-            if let content = value.content {
-                next.set(
-                    value.key,
-                    to: StoredValue(content: content, version: .zero, author: value.author)
-                )
-            } else {
-                next.remove(value.key)
-            }
-            let growth = next.byteCount - table.byteCount
-            let fits =
-                value.content.map { $0.byteCount <= Limits.valueBytes } ?? true
-                && next.entries.count <= Limits.valueKeys
-                && next.byteCount <= Limits.sessionValueBytes && growth <= room
-            if fits || growth <= 0 {
-                table = next
-                room -= growth
-                kept.append(value)
-            } else {
-                fates[Slot(session, value.key)] = .conflict
-                patch.conflicts.append(
-                    Conflict(
-                        session: mine.id,
-                        subject: .value,
-                        key: value.key,
-                        base: nil,
-                        kept: .init(mine.values[value.key]),
-                        lost: [
-                            .init(content: value.content, author: value.author, version: .zero)
-                        ]
-                    )
-                )
-            }
-        }
-        changes.values = kept
     }
 
     // MARK: Journal
@@ -503,13 +305,13 @@ struct RoomMerge {
 
     /// The fate of each command, in their order.
     func outcomes(of commands: [LosingBranch.BranchCommand]) -> [MergeOutcome] {
-        var last: [Slot: Int] = [:]
+        var last: [ValueSlot: Int] = [:]
         let read = commands.map {
             try? RoomCommand(type: $0.command.type, payload: $0.command.payload)
         }
         for (place, command) in read.enumerated() {
             if let key = command?.register {
-                last[Slot(commands[place].command.session, key)] = place
+                last[ValueSlot(commands[place].command.session, key)] = place
             }
         }
         return commands.indices.map { place in
@@ -523,11 +325,11 @@ struct RoomMerge {
             guard let command = read[place] else { return .superseded }
             let session = record.command.session
             if let key = command.valueKey {
-                let slot = Slot(session, key)
+                let slot = ValueSlot(session, key)
                 if command.register != nil, let final = last[slot], final != place {
                     return .superseded
                 }
-                if let fate = fates[slot] {
+                if let fate = values.fate(of: slot) {
                     return command.register == nil && fate == .applied ? .joined : fate
                 }
                 let isBrought =
@@ -583,7 +385,7 @@ struct RoomMerge {
                 ? .applied : .superseded
         case .edit(let edits):
             // Each key is merged by itself, and those that lose are listed.
-            if edits.contains(where: { fates[Slot(session, $0.key)] == .conflict }) {
+            if edits.contains(where: { values.fate(of: ValueSlot(session, $0.key)) == .conflict }) {
                 return .conflict
             }
             let isKept: Bool =
@@ -644,11 +446,5 @@ extension Conflict.Side {
             author: .zero,
             version: .zero
         )
-    }
-}
-
-extension RoomPatch.Value {
-    fileprivate init(key: String, _ value: StoredValue?) {
-        self.init(key: key, content: value?.content, author: value?.author ?? .zero)
     }
 }

@@ -55,7 +55,7 @@ extension EngineRun {
             answer(request, event)
         case .joined(let request):
             answer(request, event)
-            if guests.remove(life) != nil { leavers.remove(life.node) }
+            if returning.endJoin(life) { leavers.remove(life.node) }
         case .inviteUsed(let guest, _):
             removals.noteInvitation(of: guest, roster: world.nodes[life.node].process?.roster)
         case .invitedBack(let request, let granted):
@@ -64,7 +64,7 @@ extension EngineRun {
         case .joinFailed(let request, let why):
             world.note("join failed \(why)", node: life.node)
             answer(request, event)
-            guests.remove(life)
+            returning.endJoin(life)
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
         case .view(let view) where view.members.count == 1: noteSoleView(view.epoch, of: life)
@@ -203,7 +203,7 @@ extension EngineRun {
                 throw Violation(Removals.invariant, "\(life) was evicted, though nobody removed it")
             }
         }
-        if exit == .evicted || quitters.contains(life) { forgetRoom(of: life.node) }
+        if exit == .evicted || returning.isQuitting(life) { forgetRoom(of: life.node) }
         forgetRequests(of: life)
         lifecycle.forget(life)
     }

@@ -11,13 +11,14 @@ extension EngineRun {
         guard records[index] != nil, !world.nodes[index].isPaused else { return }
         // The others refuse the node from now on, even if it crashes before it has left.
         outcasts.insert(index)
-        quitters.insert(life(index))
+        returning.willQuit(life(index))
         try leave(index)
     }
 
     /// Lets a member invite a node that is out of the room, which joins with a new process.
     func beginInvitation(of index: Int, by author: Int) throws(Violation) {
-        guard records[index] == nil, !guests.contains(life(index)), !world.nodes[index].isPaused,
+        guard records[index] == nil, !returning.isJoining(life(index)),
+            !world.nodes[index].isPaused,
             !world.nodes[author].isPaused, !leavers.contains(author),
             world.nodes[author].process?.role == .member
                 || world.nodes[author].process?.role == .leader,
@@ -27,7 +28,7 @@ extension EngineRun {
         try perform(.openInvite(invite), on: author)
         guard case .inviteOpened(_, let open)? = answers[invite] else { return }
         try restart(index)
-        guests.insert(life(index))
+        returning.willJoin(life(index))
         let stored: [RoomID] = try cluster.storedState(of: index) == nil ? [] : [room]
         let target: JoinTarget = .code(open.code, near: world.nodes[author].address)
         try perform(.join(takeRequest(index, .control), target, stored: stored), on: index)
@@ -35,17 +36,15 @@ extension EngineRun {
 
     /// Resumes a stored room with what an inviter has granted, as a node does.
     func resume(_ life: Life, granted: RoomRecord) throws(Violation) {
-        var record: RoomRecord = granted
+        var record: RoomRecord = returning.resume(life, granted: granted)
         record.policy = policy
-        if let known = formerRosters[life.node] { record.roster?.merge(known) }
         records[life.node] = record
-        guests.remove(life)
         try rejoin(life.node)
     }
 
     /// Forgets the record of a node that is out of the room for good.
     func forgetRoom(of index: Int) {
-        formerRosters[index] = records.removeValue(forKey: index)?.roster
+        returning.didLeave(index, with: records.removeValue(forKey: index)?.roster)
         leavers.insert(index)
     }
 }

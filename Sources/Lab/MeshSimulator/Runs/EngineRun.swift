@@ -45,11 +45,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var keys: [Int: NodeID] = [:]
     /// The nodes that a member has begun to remove, or that have begun to leave for good.
     var outcasts: Set<Int> = []
-    /// The processes that are leaving for good, and those that are following an invitation.
-    var quitters: Set<Life> = []
-    var guests: Set<Life> = []
-    /// The last roster of each node that is out of the room.
-    var formerRosters: [Int: Roster] = [:]
+    var returning: ReturningMembers = ReturningMembers()
     /// Whether the nodes enter by invitation, or else by a copy of the founder's record.
     let usesCodes: Bool
     var conflicts: ListedConflicts = ListedConflicts()
@@ -173,7 +169,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     override func heal() {
         clients.isHurried = true
         // A guest whose inviter is gone would wait for longer than a heal may take, so its user ends it.
-        for guest in guests.sorted() where guest == life(guest.node) { crash(guest.node) }
+        for guest in returning.guests where guest == life(guest.node) { crash(guest.node) }
     }
 
     override func unfinished() -> String? {

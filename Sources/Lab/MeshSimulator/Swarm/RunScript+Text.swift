@@ -12,7 +12,8 @@ package struct ScriptSyntaxError: Error, Hashable, Sendable, CustomStringConvert
     package var description: String { "line \(line): \(reason)" }
 }
 
-private struct Trouble: Error { var reason: String }
+/// What is wrong with one line of a script.
+struct Trouble: Error { var reason: String }
 
 // The text of a script: first what holds for the whole run, then one line for each thing that happens.
 //
@@ -387,30 +388,4 @@ extension FaultAction {
 extension LinkConditions {
     /// The same as they are written: the last bits of a probability have no text.
     var written: LinkConditions { (try? LinkConditions(parsing: description)) ?? self }
-}
-
-extension RetentionLimits {
-    /// The names and values of the limits that differ from their defaults.
-    fileprivate var words: String {
-        Self.named.filter { self[keyPath: $0.path] != Self.standard[keyPath: $0.path] }
-            .map { "\($0.name) \(self[keyPath: $0.path])" }.joined(separator: " ")
-    }
-
-    fileprivate init(parsing words: [String]) throws {
-        self = .standard
-        for start in stride(from: 0, to: words.count, by: 2) {
-            guard let limit = Self.named.first(where: { $0.name == words[start] }) else {
-                let names: String = Self.named.map(\.name).joined(separator: ", ")
-                throw Trouble(reason: "unknown limit `\(words[start])`; use one of \(names)")
-            }
-            let range: ClosedRange<Int> = 1...Self.standard[keyPath: limit.path]
-            guard start + 1 < words.count, let value = Int(words[start + 1]), range.contains(value)
-            else {
-                throw Trouble(
-                    reason: "`\(limit.name)` needs a number from 1 to \(range.upperBound)"
-                )
-            }
-            self[keyPath: limit.path] = value
-        }
-    }
 }
