@@ -1,7 +1,7 @@
 import MeshSession
 import MeshWire
 
-/// Checks that a deleted key stays deleted, and that a write which nobody contests wins.
+/// Checks that a deleted key or attachment stays deleted, and that a write which nobody contests wins.
 ///
 /// Each key is created once and then changed at most once, so no two branches disagree about it.
 struct UncontestedChanges {
@@ -20,6 +20,10 @@ struct UncontestedChanges {
     private var changes: [String: Change] = [:]
     private var discarded: Set<String> = []
     private var conflicted: Set<String> = []
+    /// The attachments that all nodes had before the first fault.
+    private var attachments: Set<AttachmentID> = []
+    private var withdrawals: [AttachmentID: [Life]] = [:]
+    private var discardedWithdrawals: Set<AttachmentID> = []
 
     /// Records that the creation of a key was acknowledged.
     mutating func didCreate(_ key: String, isInitial: Bool) {
@@ -39,6 +43,28 @@ struct UncontestedChanges {
     mutating func didDiscard(_ key: String) { discarded.insert(key) }
 
     mutating func didListConflict(_ key: String) { conflicted.insert(key) }
+
+    /// Records an attachment that all nodes have before the first fault.
+    mutating func didAdd(_ id: AttachmentID) { attachments.insert(id) }
+
+    func isInitial(_ id: AttachmentID) -> Bool { attachments.contains(id) }
+
+    /// Records that a withdrawal was acknowledged while `holders` had it in their logs.
+    mutating func didWithdraw(_ id: AttachmentID, holders: [Life]) {
+        withdrawals[id, default: []] += holders
+    }
+
+    mutating func didDiscard(withdrawalOf id: AttachmentID) { discardedWithdrawals.insert(id) }
+
+    /// Compares the withdrawals with the surviving attachments.
+    func finish(_ journal: [JournalRecord], isAlive: (Life) -> Bool) throws(Violation) {
+        for id in journal.map(\.entry.id)
+        where withdrawals[id]?.contains(where: isAlive) == true
+            && !discardedWithdrawals.contains(id)
+        {
+            throw Violation(Self.invariant, "attachment \(id) was withdrawn and is back")
+        }
+    }
 
     /// Compares the changes with the surviving values.
     ///

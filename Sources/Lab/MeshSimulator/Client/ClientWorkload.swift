@@ -106,6 +106,11 @@ struct ClientWorkload {
             calls.start(.load(entry.root)) { .attachment(.load($0, entry.root)) }
             return "load an attachment"
         }
+        return addAttachment(to: session)
+    }
+
+    /// Queues the commands that add one attachment or two, and returns their description.
+    mutating func addAttachment(to session: RoomSession) -> String {
         let number: UInt64 = records.takeNumber()
         let size: Int = draw.pick([1, 1, 1, 70_000]) + Int(number)
         guard let (content, tree) = client.contents.create(number, size: size) else { return "" }

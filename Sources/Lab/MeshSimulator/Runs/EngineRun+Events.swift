@@ -107,6 +107,7 @@ extension EngineRun {
             try registers.succeed(expected: expected, value: value, at: position, holders: holders)
         case .create(let key): changes.didCreate(key, isInitial: world.time < Self.start)
         case .change(let key, let content): changes.didChange(key, to: content, holders: holders)
+        case .withdraw(let id): changes.didWithdraw(id, holders: holders)
         case .read, .control: break
         }
     }
@@ -211,6 +212,7 @@ extension EngineRun {
     private func discard(_ lost: DiscardedWrite) {
         switch lost.command {
         case .delete(let key, _)?: changes.didDiscard(key)
+        case .removeAttachment(let id)?: changes.didDiscard(withdrawalOf: id)
         case .put(let key, let value)?:
             changes.didDiscard(key)
             guard let owner = Self.owner(key), let number = Self.number(value) else { return }

@@ -63,9 +63,7 @@ extension EngineRun {
                 $0.process?.room?.session(session)?.participants.count == swarm.nodes
             }
         }
-        if swarm.retention != .standard {
-            for _ in 0..<Self.initialKeyCount { try createKey(on: founder) }
-        }
+        if swarm.retention != .standard { try createInitialItems(on: founder) }
         try advance(to: Self.start)
     }
 

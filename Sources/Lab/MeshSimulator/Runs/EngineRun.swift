@@ -12,6 +12,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         /// The two writes to a key that ``UncontestedChanges`` follows.
         case create(String)
         case change(String, ValueContent?)
+        case withdraw(AttachmentID)
         /// The answer to this one is looked for in ``answers``.
         case control
     }
@@ -248,6 +249,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         // A disk that lost writes may be older than what the others remember of it.
         let isExact: Bool = swarm.retention.absences >= swarm.nodes && !cluster.hasRolledBack
         try changes.finish(values, isExact: isExact, isAlive: isAlive)
+        if isExact, let journal = survivor.room?.session(session)?.journal {
+            try changes.finish(journal, isAlive: isAlive)
+        }
         // What the survivor holds is what a last read would give.
         let known = Set(history.registers)
         var numbers: [UInt64: UInt64] = [:]
