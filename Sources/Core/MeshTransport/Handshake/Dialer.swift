@@ -65,6 +65,7 @@ final class Dialer {
                 same.isLimited = same.isLimited && isLimited
                 if same.resend.next == nil, !isAnswered(same.id) {
                     send(same.bytes, of: same, now: now)
+                    beginFallback(of: same, now: now)
                 }
                 return same.id
             }
@@ -186,9 +187,22 @@ final class Dialer {
             return send(hello.encode(), of: dial, now: now)
         }
         sendFirst(dial, cookie: .zero, now: now)
+        beginFallback(of: dial, now: now)
+    }
+
+    /// Dials with the room's first secret as well, for as long as `dial` runs.
+    ///
+    /// Either side may have missed a rotation. A removed node gets no such chance to answer.
+    private func beginFallback(of dial: Dial, now: Instant) {
         guard dial.mode == .member, let keys = context.admission.fallbackKeys,
-            dial.keys?.psk !== keys.psk
+            dial.keys?.psk !== keys.psk,
+            dial.expected.map(context.admission.revoked.contains) != true
         else { return }
+        if let running = dials.first(where: { $0.id == dial.id && $0 !== dial }) {
+            guard !running.isAnswered else { return }
+            running.isLimited = dial.isLimited
+            return send(running.bytes, of: running, now: now)
+        }
         let second = Dial(
             dial.id,
             isAsked: false,
