@@ -435,6 +435,11 @@ struct Coordinator: Sendable {
         case .heartbeat(let beat) where epoch == joiner.target && epoch == context.log.promised:
             // The answer keeps this process in the promised view while it catches up.
             Follower.answer(beat, from: process, epoch: epoch, &context)
+        case .heartbeat
+        where epoch == context.log.promised
+            && context.peers[epoch.proposer]?.detector.isQueued(now: now) == true:
+            // The promised view exists, and its INSTALL is probably in the data that is arriving.
+            election.extendWait(now: now)
         case .probe(let probe) where probe.target == context.me.tag:
             merges.receiveKeepAlive(probe.nonce, from: process, now: now)
             monitor.receive(inbound, hasQuorum: pipeline.leader?.hasQuorum, &context)
@@ -449,7 +454,7 @@ struct Coordinator: Sendable {
         switch inbound.message {
         case .handover(let successor) where isFromLeader && successor == context.me.tag:
             guard let view = context.view, context.log.isActive, !election.isRunning,
-                departure == nil
+                departure == nil, election.acceptsHandover(of: view, context)
             else { return }
             return propose(Proposal(handoverOf: view, by: process, context))
         case .probe, .probeRequest:

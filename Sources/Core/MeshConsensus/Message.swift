@@ -174,9 +174,10 @@ extension Message {
         var head: UInt64 { (merge ?? entry).position.index }
 
         /// Whether it travels on the reliable lane.
-        var isLarge: Bool {
-            entry.bytes.count + (merge?.bytes.count ?? 0) + 128 > Limits.controlBytes
-        }
+        var isLarge: Bool { byteCount > Limits.controlBytes }
+
+        /// An upper bound of its encoded size.
+        var byteCount: Int { entry.bytes.count + (merge?.bytes.count ?? 0) + 128 }
 
         /// What the merge entry says.
         var mergeRecord: MergeRecord? {

@@ -62,11 +62,6 @@ final class APIUser {
             .split(separator: " ").compactMap { Int($0) }
         model.observe(numbers[0], at: stay)
         guard numbers.count == 2, !mayPartition else { return }
-        // Loss alone can split a room, and the contract exempts a sender outside the reader's view.
-        let isAway = await stay.session.participants.contains {
-            $0.participantID == message.from && !$0.isPresent
-        }
-        guard !isAway else { return }
         let value = await stay.session.values["\(numbers[1])"]
         guard await stay.session.localParticipant != nil else { return }
         model.check(.causality, value != nil, "message \(numbers[0]) overtook key \(numbers[1])")

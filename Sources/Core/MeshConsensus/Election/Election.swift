@@ -27,6 +27,8 @@ struct Election: Sendable {
     /// When this process campaigns, if it still suspects its leader then.
     private(set) var campaignAt: Instant?
     private var candidate: Candidate?
+    /// When the leader of this view first asked this process to take over.
+    private var handoverSince: Instant?
     private var highestCounter: UInt64 = 0
     /// The attempts in a row that found no quorum.
     private var failures: Int = 0
@@ -78,7 +80,9 @@ struct Election: Sendable {
         if candidate?.epoch ?? epoch < epoch { withdraw() }
     }
 
-    mutating func didInstallView() { (candidate, campaignAt, failures) = (nil, nil, 0) }
+    mutating func didInstallView() {
+        (candidate, campaignAt, handoverSince, failures) = (nil, nil, nil, 0)
+    }
 
     // MARK: Proposing
 
@@ -97,6 +101,19 @@ struct Election: Sendable {
         let turn: Instant = campaignAt ?? context.now + step * rank
         campaignAt = context.now < turn ? turn : nil
         return campaignAt == nil
+    }
+
+    /// Returns whether to take over now from a leader that leaves.
+    ///
+    /// A member that has just joined may still be connecting to this process, and would be left out.
+    mutating func acceptsHandover(of view: View, _ context: Context) -> Bool {
+        let since: Instant = handoverSince ?? context.now
+        handoverSince = since
+        return context.now - since > Timeout.handoverConnection
+            || context.now - context.log.viewSince > Timeout.newLink
+            || view.members.allSatisfy {
+                $0.process == context.me || context.hasRoute(to: $0.process)
+            }
     }
 
     /// Starts with a pre-vote, which changes nothing unless the others agree.

@@ -107,6 +107,8 @@ struct Timeout: Sendable {
     static let viewCommit: Timeout = Timeout(1000, slack: 2)
     /// How long a member may go without progress before it has installed the view.
     static let memberInstall: Timeout = Timeout(4000, slack: 2)
+    /// The most that a large INSTALL adds to that.
+    static let longestInstall: Duration = .seconds(55)
     static let longestHeartbeatGap: Duration = .milliseconds(150)
     static let silentResend: Duration = .milliseconds(20)
     static let gapReport: Duration = .milliseconds(2)
@@ -147,6 +149,8 @@ struct Timeout: Sendable {
     static let dismissal: Timeout = Timeout(200)
     static let handover: Timeout = Timeout(150, slack: 2)
     static let handoverResend: Timeout = Timeout(15, over: 4)
+    /// How long a successor waits for its connections to new members; less than ``leave``.
+    static let handoverConnection: Duration = .milliseconds(750)
     /// The silence after which a follower is no candidate for a handover.
     static let successor: Timeout = Timeout(150)
 

@@ -31,9 +31,10 @@ struct FollowerProgress: Sendable {
     /// The last entry for which it counts towards a commit.
     var vote: UInt64 { isInstalled && process.isDurable ? stored : match }
 
-    /// Returns whether it has stopped on its way into the view.
-    func isStalled(_ context: Context) -> Bool {
-        !isInstalled && context.now - progressAt > context.timeout(.memberInstall, for: process)
+    /// Returns whether it has stopped on its way into the view, whose INSTALL may take until `arrival`.
+    func isStalled(after arrival: Instant, _ context: Context) -> Bool {
+        !isInstalled && context.now > arrival
+            && context.now - progressAt > context.timeout(.memberInstall, for: process)
     }
 
     /// Returns when unacknowledged entries are sent again; later to a follower that is silent.

@@ -67,8 +67,20 @@ struct Leader: Sendable {
     func suspects(_ context: inout Context) -> [UInt64] {
         let vouching: Duration = context.detection.longest * 2
         return followers.values.filter {
-            Probing.watch($0.process, vouching: vouching, &context) || $0.isStalled(context)
+            Probing.watch($0.process, vouching: vouching, &context) && !isReceivingView($0, context)
+                || $0.isStalled(
+                    after: announcer.arrival(followers: followers.values.count, context),
+                    context
+                )
         }.map(\.process.tag)
+    }
+
+    /// Returns whether a large INSTALL is on its way to a follower, which cannot answer in this view yet.
+    private func isReceivingView(_ follower: FollowerProgress, _ context: Context) -> Bool {
+        guard !follower.isInstalled, announcer.install.isLarge,
+            let link = context.peers[follower.process.tag]
+        else { return false }
+        return context.now - link.lastHeard < context.detection.suspicion(link)
     }
 
     func deadline(_ context: Context) -> Instant {

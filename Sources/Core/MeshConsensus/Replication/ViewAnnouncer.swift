@@ -15,6 +15,13 @@ struct ViewAnnouncer: Sendable {
         (self.install, self.outside, startedAt, resendAt) = (install, outside, now, now)
     }
 
+    /// Returns when a large INSTALL has reached all followers over one slow link.
+    func arrival(followers: Int, _ context: Context) -> Instant {
+        guard install.isLarge else { return startedAt }
+        let transfer: Duration = Timeout.branchTransfer * (install.byteCount / 100 * followers)
+        return startedAt + context.timeout(.memberInstall) + min(transfer, Timeout.longestInstall)
+    }
+
     mutating func recordInstall(of outsider: ProcessID) {
         assert(outside.contains(outsider))
         if !confirmed.contains(outsider.tag) { confirmed.append(outsider.tag) }
