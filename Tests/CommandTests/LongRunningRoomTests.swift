@@ -78,7 +78,7 @@ struct LongRunningRoomTests {
             huddle down; rm state/huddle/rooms/*.db*; \(Self.up)
             """
         )
-        for write in ["true", "huddle values set other milk"] {
+        for write in ["true", "huddle values set other milk", "huddle down; \(Self.up)"] {
             try room[0].shell(write)
             let export = try room[0].run("values", "export", "\(room[0].folder)/backup.json")
             #expect(export.code == 1 && export.errors.contains("1 value that this node lacks"))
@@ -87,6 +87,8 @@ struct LongRunningRoomTests {
             """
             cmp backup.json before.json
             huddle values import backup.json; huddle values export backup.json; grep milk backup.json
+            huddle values delete other; huddle values export backup.json
+            [ "$(grep -c milk backup.json)" = 0 ]
             """
         )
     }

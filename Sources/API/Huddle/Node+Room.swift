@@ -233,6 +233,9 @@ extension Node {
     /// Where a damaged database was moved at the start.
     package var damagedDatabase: String? { storage.damagedPath }
 
+    /// When the room's database was created, in Unix milliseconds.
+    package var databaseCreated: Int64? { storage.databaseCreated }
+
     /// The other damage to the room's files that was found since the start.
     package var storageNotes: [String] { storage.notes }
 

@@ -1003,6 +1003,12 @@ int linux_status_of(int fd, linux_status *status) {
     return result;
 }
 
+int64_t linux_created_nanoseconds(const char *path) {
+    struct statx raw;
+    if (RETRY(statx(AT_FDCWD, path, 0, STATX_BTIME, &raw)) < 0 || !(raw.stx_mask & STATX_BTIME)) return -1;
+    return (int64_t)((uint64_t)raw.stx_btime.tv_sec * 1000000000 + raw.stx_btime.tv_nsec);
+}
+
 int linux_status_at(int directory, const char *path, linux_status *status) {
     struct stat raw;
     int result = RETRY(fstatat(directory, path, &raw, AT_SYMLINK_NOFOLLOW));

@@ -92,6 +92,12 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// When the file was created, in Unix milliseconds; `nil` if the file system does not record that.
+    package var createdMilliseconds: Int64? {
+        let nanoseconds: Int64 = unsafe linux_created_nanoseconds(cString)
+        return nanoseconds < 0 ? nil : nanoseconds / 1_000_000
+    }
+
     /// The names in this directory, sorted as `ls -v` does.
     package func names() throws(FileError) -> [FilePath] {
         guard let directory = unsafe opendir(cString) else {

@@ -206,6 +206,12 @@ final class RoomStorage {
 
     func closeDatabase() { if let database { enqueue { database.close() } } }
 
+    /// When the open database was created, in Unix milliseconds.
+    var databaseCreated: Int64? {
+        guard isReal, let path = openRoom.flatMap(databasePath(of:)) else { return nil }
+        return FilePath(path).createdMilliseconds
+    }
+
     func databasePath(of room: RoomID) -> String? {
         if lastPath?.room != room { lastPath = store.map { (room, $0.databasePath(room)) } }
         return lastPath?.path

@@ -81,7 +81,13 @@ enum BackupCommands {
             $0.isPresent && !$0.isLocal && $0.owner == nil
         }
         let isDamaged: Bool = status.damagedDatabase != nil || status.storageNotes != nil
-        guard isAlone, new.values.isEmpty || isDamaged else { return }
+        // A database that is newer than the backup does not continue the state in it.
+        let written: Date? = try? URL(fileURLWithPath: path).resolvingSymlinksInPath()
+            .resourceValues(forKeys: [.contentModificationDateKey]).contentModificationDate
+        let isNewer: Bool =
+            Double(status.databaseCreated ?? .min) / 1000 > written?.timeIntervalSince1970
+            ?? .infinity
+        guard isAlone, new.values.isEmpty || isDamaged || isNewer else { return }
         throw Failure(
             "file",
             "\(path.printable) was not replaced: it has \(counted(lost)) that this node lacks, and no "

@@ -91,6 +91,8 @@ package struct Status: Codable, Sendable {
     package var storeFailure: String?
     /// Where a damaged database was moved when the node started.
     package var damagedDatabase: String?
+    /// When the room's database was created, in Unix milliseconds, if the file system records that.
+    package var databaseCreated: Int64?
     /// Other damage to the room's files that the node has found.
     package var storageNotes: [String]?
     /// Present while the node's stored state may be outdated, so that it has no vote of its own.

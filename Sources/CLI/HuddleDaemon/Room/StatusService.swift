@@ -69,6 +69,7 @@ struct StatusService: Sendable {
             faults: node.withFaults(\.entries.isEmpty) ? nil : faults.list(),
             storeFailure: node.storeFailure,
             damagedDatabase: node.damagedDatabase,
+            databaseCreated: node.databaseCreated,
             storageNotes: node.storageNotes.isEmpty ? nil : node.storageNotes,
             isStale: node.isStale ? true : nil,
             keyChanges: keyChanges.isEmpty ? nil : keyChanges,

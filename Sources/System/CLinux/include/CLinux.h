@@ -244,6 +244,8 @@ int linux_open_lock(int directory, const char *path);
 int linux_make_directory(int directory, const char *path);
 int linux_status_of(int fd, linux_status *status);
 int linux_status_at(int directory, const char *path, linux_status *status);
+/// When a file was created, in Unix nanoseconds; negative if that is unknown.
+int64_t linux_created_nanoseconds(const char *path);
 int64_t linux_file_write(int fd, const uint8_t *bytes, int64_t count);
 /// Reads and writes at an offset; may do less than asked for.
 int64_t linux_read_at(int fd, uint8_t *bytes, int64_t count, int64_t offset);
