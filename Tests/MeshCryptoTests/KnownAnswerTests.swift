@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 13.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 14.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "361cdd15d17eafc9260a0503ba62dfee")
-        #expect(fingerprint(run.second) == "99f8474c472d5a19475af9bdaad39329")
-        #expect(fingerprint(run.third) == "b3d66260dcca4828b10230cc6d1f00b2")
+        #expect(fingerprint(run.first) == "0a0536aecc1b7a54ae53830b4e926fa7")
+        #expect(fingerprint(run.second) == "76a45b16f092e64266e317593089292b")
+        #expect(fingerprint(run.third) == "af9e242fcffb10b1f3738a10c60d6048")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "fe50c906db2e8c1f89e4531f21218a6b")
+        #expect(fingerprint(data) == "690d8ba54820cb861d0824fee2526d41")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "4a882b2c56e962559a0cf914dcb07544")
+        #expect(fingerprint(hello) == "209b05dcc699ea2be92c2683d32be358")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "256acc2d0a6ad4b6589ea06b3b214fdd")
+        #expect(fingerprint(retry) == "59ec4bdc8004bda992518e29a76808ed")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "4a35b5f16d70058b35b938acde47724c")
-        #expect(fingerprint(run.second) == "6ca9015b68701130d336b7ded27fdf7c")
-        #expect(fingerprint(run.third) == "129bebea2daf3491da1eb6a1ff1b990e")
+        #expect(fingerprint(run.first) == "a1a318d2f98dda8326c9e4da82827628")
+        #expect(fingerprint(run.second) == "02f93a4d138bb892c43d466294ab0d99")
+        #expect(fingerprint(run.third) == "9bfd943cf5f00b43dda022c01d7f5ef4")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "79f69278450e59e6893ef2b0d91347ca")
+        #expect(fingerprint(data) == "84f95619bb42c5d78231484c590dfd7f")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "235e5f729ba6144226070a74f43031c3")
+        #expect(fingerprint(member) == "ff439c0f14e0e1457024dc23099d898d")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "a167468c9de7220aa15b178ca65588b4")
+        #expect(fingerprint(joining) == "6efcb8b3d4b2309492bb7c69ae24c785")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -101,6 +101,19 @@ struct RosterTests {
         #expect(roster.serials.count == 3 + 64)
     }
 
+    @Test("copies that fill up apart still merge, and a member can leave a full roster")
+    func full() {
+        var (left, right) = (room(), room())
+        while left.admit(keys[3].nodeID, as: .member, by: keys[0], renews: true) != nil {}
+        #expect(left.admit(keys[5].nodeID, as: .member, by: keys[0]) == nil)
+        right.admit(keys[4].nodeID, as: .member, by: keys[1])
+        _ = left.resign(keys[2])
+        left.merge(right)
+        right.merge(left)
+        #expect(members(left) == [0, 1, 3, 4])
+        #expect(left.digest == right.digest)
+    }
+
     @Test("only an admission that knows of the removal brings a key back")
     func readmission() {
         var roster = room()

@@ -60,12 +60,12 @@ struct Origins: Hashable, Sendable {
     /// Forgets an origin that is gone for good.
     mutating func remove(_ origin: Origin) { records.removeAll { $0.origin == origin } }
 
-    /// Keeps at most ``ConsensusLimits/absentOrigins`` records of processes that `view` lacks.
-    mutating func trimAbsent(_ view: View) {
+    /// Keeps at most `limit` records of processes that `view` lacks.
+    mutating func trimAbsent(_ view: View, to limit: Int) {
         var absent = records.filter { view.member(origin: $0.origin) == nil }
-        guard absent.count > ConsensusLimits.absentOrigins else { return }
+        guard absent.count > limit else { return }
         absent.sort { ($0.touched, $0.origin) < ($1.touched, $1.origin) }
-        for record in absent.prefix(absent.count - ConsensusLimits.absentOrigins) {
+        for record in absent.prefix(absent.count - limit) {
             remove(record.origin)
         }
     }

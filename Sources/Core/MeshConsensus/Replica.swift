@@ -117,7 +117,7 @@ struct Replica: Sendable {
         lineage.append(LineageView(next, entry: entry))
         lineage = lineage.trimmed(toNewest: limits.views, keeping: absences)
         absences.update(from: old, to: next, limit: limits.absences)
-        origins.trimAbsent(next)
+        origins.trimAbsent(next, to: limits.absentOrigins)
         machine.install(next, departed: next.departed, at: entry.position)
     }
 
@@ -162,7 +162,7 @@ struct Replica: Sendable {
         let known = origins
         for theirs in record.origins { origins.merge(theirs) }
         settleUnconfirmed(record, known: known, at: position)
-        if let view { origins.trimAbsent(view) }
+        if let view { origins.trimAbsent(view, to: limits.absentOrigins) }
         machine.merge(record.patch, buried: record.buried, at: position)
     }
 }

@@ -17,6 +17,31 @@ package struct RetentionLimits: Hashable, Sendable {
     package var tombstones: Int = 10_000
     /// The commands of a losing branch whose outcomes a merge reports.
     package var mergedCommands: Int = 65_535
+    /// The absent processes whose results are kept, so that their retries do not run twice.
+    package var absentOrigins: Int = 256
+
+    /// The absent processes that are listed as members; the longest absent goes first.
+    package var absentMembers: Int = 64
+    /// The conflicts that are listed; further ones are only counted.
+    package var conflicts: Int = 1024
+    /// The participants of a session whose removal is remembered.
+    package var kicked: Int = 64
+    /// The entries of a session's ordered log.
+    package var logEntries: Int = 1024
+    /// The log entries whose events are kept for observers.
+    package var recentEntries: Int = 1024
+
+    /// The certificates beyond which a member admits nobody.
+    package var certificates: Int = 1024
+    /// The departures that the roster keeps for the copies that have missed them.
+    package var departures: Int = 64
+    /// The unused temporary keys that the roster keeps.
+    package var temporaryKeys: Int = 64
+
+    /// The participants that have left within the grace period, whose last messages are still accepted.
+    package var departedSenders: Int = 1024
+    /// The participants of a session that were dropped, and are told of their gap when they return.
+    package var droppedParticipants: Int = 256
 
     /// The limits of a real room.
     package static let standard: RetentionLimits = RetentionLimits()
@@ -27,6 +52,11 @@ package struct RetentionLimits: Hashable, Sendable {
             ("views", \.views), ("offered", \.offeredViews), ("absences", \.absences),
             ("checkpoints", \.checkpoints), ("lost", \.lostProcesses),
             ("tombstones", \.tombstones), ("commands", \.mergedCommands),
+            ("origins", \.absentOrigins), ("members", \.absentMembers), ("conflicts", \.conflicts),
+            ("kicked", \.kicked), ("entries", \.logEntries), ("events", \.recentEntries),
+            ("certificates", \.certificates), ("departures", \.departures),
+            ("guests", \.temporaryKeys), ("senders", \.departedSenders),
+            ("dropped", \.droppedParticipants),
         ]
     }
 }

@@ -106,7 +106,7 @@ package enum ConsensusLimits {
     /// Bytes of a result.
     package static let resultBytes = 1024
     /// Origins kept whose process is no member.
-    package static let absentOrigins = 256
+    package static let absentOrigins = RetentionLimits.standard.absentOrigins
     /// Origins of a room: its members' and the absent.
     package static let origins = absentOrigins + Limits.members
     /// Commands of this process that wait for an answer.

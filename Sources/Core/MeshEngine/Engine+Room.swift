@@ -149,13 +149,14 @@ extension Engine {
         consensusConfiguration.policy = record.policy
         consensusConfiguration.paces = CommandType.paces
         consensusConfiguration.verifiesOwnCommands = false
+        consensusConfiguration.retention = configuration.retention
         configuration.consensus(&consensusConfiguration)
         return Consensus(
             configuration: consensusConfiguration,
             process: process,
             // A node with a disk outranks the others, whose views could not outlast them.
             ability: process.isDurable ? max(192, configuration.ability) : configuration.ability,
-            machine: .empty,
+            machine: .empty(configuration.retention),
             digest: { Hash.digest(.entry, $0) },
             verify: { [verifier = configuration.verifier] command in
                 verifier.isValid(
@@ -335,5 +336,9 @@ extension Engine {
 
 extension RoomState {
     /// The state of a room that was just founded.
-    static var empty: RoomState { RoomState(digest: { Hash.digest(.participant, $0) }) }
+    static var empty: RoomState { empty(.standard) }
+
+    static func empty(_ retention: RetentionLimits) -> RoomState {
+        RoomState(retention: retention) { Hash.digest(.participant, $0) }
+    }
 }

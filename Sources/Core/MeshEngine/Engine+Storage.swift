@@ -63,8 +63,15 @@ extension Engine {
 
 extension RecoveredState {
     /// Decodes a room's state; returns `nil` for a store that was never written.
-    package init?(room stored: StoredState) throws(WireError) {
+    package init?(
+        room stored: StoredState,
+        retention: RetentionLimits = .standard
+    ) throws(WireError) {
         guard stored != StoredState() else { return nil }
-        try self.init(stored, machine: RoomState.empty, digest: { Hash.digest(.entry, $0) })
+        try self.init(
+            stored,
+            machine: RoomState.empty(retention),
+            digest: { Hash.digest(.entry, $0) }
+        )
     }
 }

@@ -108,7 +108,7 @@ package struct Engine: ~Copyable {
             secrets: secrets.fork(),
             now: now
         )
-        messaging = Messaging(events: events)
+        messaging = Messaging(events: events, retention: configuration.retention)
         attachments = Attachments(seed: configuration.seed)
         playback = PlaybackDuties(generator: generator.stream("clock"))
         self.secrets = secrets.fork()

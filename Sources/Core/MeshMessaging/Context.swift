@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -7,7 +8,8 @@ final class Context {
     var now: Instant = .zero
     /// The longest round-trip timeout to a peer; timers that wait for peers add it.
     var roundTrip: Duration = .zero
-    let roster: Roster = Roster()
+    let roster: Roster
+    let retention: RetentionLimits
     /// The log position of the room's state here, and of its last change.
     var applied: Position = .zero
     var lastChange: Position = .zero
@@ -25,7 +27,10 @@ final class Context {
     var unflushed: [Peer] = []
     var statistics: MessagingStatistics = MessagingStatistics()
 
-    init(events: any MessagingEventSink) { self.events = events }
+    init(events: any MessagingEventSink, retention: RetentionLimits = .standard) {
+        (self.events, self.retention) = (events, retention)
+        roster = Roster(departureLimit: retention.departedSenders)
+    }
 }
 
 /// Who is in each session, and who left within the grace period.
@@ -46,7 +51,9 @@ final class Roster {
     private var sessions:
         InPlaceArray<(id: SessionID, participants: [Participant], local: Participant?)> = []
     private var departures: Ring<Departure> = Ring()
-    private static let departureLimit: Int = 1024
+    private let departureLimit: Int
+
+    init(departureLimit: Int) { self.departureLimit = departureLimit }
 
     var deadline: Instant? { departures.isEmpty ? nil : departures[0].expiry }
 
@@ -130,7 +137,7 @@ final class Roster {
                 expiry: now + Limits.grace
             )
         )
-        if departures.count > Self.departureLimit { departures.dropFirst() }
+        if departures.count > departureLimit { departures.dropFirst() }
     }
 
     private func index(of session: SessionID) -> Int? {

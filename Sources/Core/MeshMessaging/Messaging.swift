@@ -1,3 +1,4 @@
+package import MeshConsensus
 package import MeshSession
 package import MeshTransport
 package import MeshWire
@@ -20,8 +21,8 @@ package final class Messaging {
     private var hasBacklog: Bool = false
     private var protocolDeadline: Instant?
 
-    package init(events: any MessagingEventSink) {
-        context = Context(events: events)
+    package init(events: any MessagingEventSink, retention: RetentionLimits = .standard) {
+        context = Context(events: events, retention: retention)
         inbox = Inbox(context)
         outbox = Outbox(context)
     }

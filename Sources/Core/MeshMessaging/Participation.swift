@@ -64,7 +64,8 @@ final class Participation {
         case .participantJoined(port.session, let other), .participantBack(port.session, let other),
             .participantReturned(port.session, let other):
             latest.resend(to: other.id)
-            reunion.noteArrival(of: other.id)
+            let isReturning: Bool = if case .participantReturned = change { true } else { false }
+            reunion.noteArrival(of: other.id, isReturning: isReturning)
             requestRefusedValues(afterReturnOf: other.id)
         case .participantLeft(port.session, let other, let reason) where !port.contains(other.id):
             if reason != .left { reunion.noteDeparture(of: other.id) }

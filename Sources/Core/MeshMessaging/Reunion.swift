@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshSession
 import MeshWire
 
@@ -17,7 +18,6 @@ final class Reunion {
         var send: Send?
     }
 
-    private static let absenceLimit: Int = 256
     private static let retryInterval: Duration = .milliseconds(500)
     /// Notices within this time are taken to be about the same absence.
     private static let coalescingTime: Duration = .seconds(10)
@@ -25,6 +25,8 @@ final class Reunion {
     private(set) var deadline: Instant?
     private let port: SessionPort
     private var absences: [Absence] = []
+    /// Whether an absence was dropped for lack of space.
+    private var hasForgotten: Bool = false
     /// Whether an absence has no gap yet, so that a broadcast changes something.
     private var isWatching: Bool = false
     private var notices: [Notice] = []
@@ -33,7 +35,10 @@ final class Reunion {
     init(_ port: SessionPort) { self.port = port }
 
     func noteDeparture(of participant: ParticipantID) {
-        absences = absences.suffix(Self.absenceLimit - 1)
+        if absences.count >= port.context.retention.droppedParticipants {
+            absences.removeFirst()
+            hasForgotten = true
+        }
         absences.append(Absence(participant: participant, hasGap: port.context.isPrimary))
         isWatching = true
     }
@@ -44,11 +49,15 @@ final class Reunion {
         for index in absences.indices { absences[index].hasGap = true }
     }
 
-    func noteArrival(of participant: ParticipantID) {
-        guard let index = absences.firstIndex(where: { $0.participant == participant }) else {
+    /// Queues a notice if the participant was dropped here, or may have been and `isReturning` by a merge.
+    func noteArrival(of participant: ParticipantID, isReturning: Bool) {
+        if let index = absences.firstIndex(where: { $0.participant == participant }) {
+            notices.append(Notice(absence: absences.remove(at: index)))
+        } else if hasForgotten, isReturning {
+            notices.append(Notice(absence: Absence(participant: participant, hasGap: true)))
+        } else {
             return
         }
-        notices.append(Notice(absence: absences.remove(at: index)))
         deadline = port.now
     }
 

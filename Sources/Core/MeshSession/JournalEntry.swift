@@ -69,12 +69,20 @@ package struct JournalRecord: Hashable, Sendable {
     package let author: ParticipantID
     /// The node that added it, whose quota it uses.
     package let node: NodeID
+    /// The log entry that added it; zero if an older format stored it. Equal records may differ in this.
+    var revision: Position = .zero
 
     package init(entry: JournalEntry, author: ParticipantID, node: NodeID) {
         self.entry = entry
         self.author = author
         self.node = node
     }
+
+    package static func == (left: JournalRecord, right: JournalRecord) -> Bool {
+        left.entry == right.entry && left.author == right.author && left.node == right.node
+    }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(entry.id) }
 
     /// The type of an entry whose metadata are the keys of the only nodes that may have it.
     ///
@@ -188,7 +196,8 @@ extension RoomState {
         }
         try requireRoom(forBytes: entries.reduce(0) { $0 + $1.byteCount })
         for entry in entries {
-            let record = JournalRecord(entry: entry, author: caller.id, node: node)
+            var record = JournalRecord(entry: entry, author: caller.id, node: node)
+            record.revision = position ?? .zero
             sessions[index].journal.append(record)
             events.append(.attachmentAdded(sessions[index].id, record))
         }

@@ -15,13 +15,13 @@ package struct OrderedLog: Hashable, Sendable {
     /// What an entry costs beside its content, in bytes.
     static let overheadBytes = 96
 
-    mutating func append(_ record: LogRecord) {
+    mutating func append(_ record: LogRecord, keeping limit: Int = SessionLimits.logEntries) {
         nextIndex = record.index + 1
         entries.append(record)
         byteCount += Self.cost(record.payload)
         let excess = entries.indices.prefix { place in
             guard
-                entries.count - place > SessionLimits.logEntries
+                entries.count - place > limit
                     || byteCount > SessionLimits.logBytes
             else { return false }
             byteCount -= Self.cost(entries[place].payload)
@@ -130,7 +130,7 @@ extension RoomState {
         )
         guard record.index < UInt64.max else { throw .outOfRange }
         var after = before
-        after.append(record)
+        after.append(record, keeping: Int(retention.logEntries))
         try requireRoom(forBytes: after.byteCount - before.byteCount)
         if let move = draft.answers { try decide(move, by: author, sessionAt: index) }
         sessions[index].log = after

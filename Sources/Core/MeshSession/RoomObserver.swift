@@ -41,11 +41,15 @@ struct RecentEvents: Sendable {
     /// One entry can have many events.
     private var eventCount: Int = 0
 
+    private let limit: Int
+
+    init(limit: Int) { self.limit = limit }
+
     /// Opens the entry at `position`; what is appended belongs to it.
     mutating func begin(at position: Position) {
         if entries.last?.position != position { entries.append(Entry(position: position)) }
         guard
-            max(entries.count, eventCount) > 2 * SessionLimits.recentEntries
+            max(entries.count, eventCount) > 2 * limit
                 || byteCount > SessionLimits.recentBytes
         else { return }
         entries.removeFirst(entries.count / 2)

@@ -283,7 +283,7 @@ extension RoomState {
             sessions[index].bans.sort()
         }
         sessions[index].kicked.append(target)
-        if sessions[index].kicked.count > SessionLimits.kicked {
+        if sessions[index].kicked.count > retention.kicked {
             sessions[index].kicked.removeFirst()
         }
         remove(target, fromSessionAt: index, .removed(by: caller, note: note, isBan: isBan))

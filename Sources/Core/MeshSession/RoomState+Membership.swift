@@ -88,6 +88,6 @@ extension RoomState {
     private mutating func forgetLongestAbsent() {
         var absent = members.filter { !$0.isPresent }
         absent.sort { ($0.changedAt, $0.process) < ($1.changedAt, $1.process) }
-        for member in absent.dropLast(SessionLimits.absentMembers) { forget(member.process) }
+        for member in absent.dropLast(Int(retention.absentMembers)) { forget(member.process) }
     }
 }

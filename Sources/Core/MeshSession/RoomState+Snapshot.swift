@@ -17,6 +17,7 @@
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version
 //   unlisted u32
+//   revisions, unless all are zero:   position … of each journal record, in the order above
 
 import MeshTimeline
 package import MeshWire
@@ -41,6 +42,10 @@ extension RoomState {
         writer.writeCount(conflicts.conflicts.count)
         for conflict in conflicts.conflicts { conflict.write(to: &writer) }
         writer.write(conflicts.unlisted)
+        let revisions: [Position] = sessions.flatMap { $0.journal.map(\.revision) }
+        if revisions.contains(where: { $0 != .zero }) {
+            for revision in revisions { writer.write(revision) }
+        }
         return writer.bytes
     }
 
@@ -48,7 +53,7 @@ extension RoomState {
     ///
     /// Throws without a change if the bytes are not canonical or break a limit.
     package mutating func restore(from snapshot: RawSpan) throws(WireError) {
-        var restored = RoomState(digest: digest)
+        var restored = RoomState(retention, digest: digest)
         var reader = ByteReader(snapshot)
         let version: UInt8 = try reader.read()
         guard version == 1 else { throw .unknownType(version, at: 0) }
@@ -83,6 +88,7 @@ extension RoomState {
             }
         }
         restored.conflicts.unlisted = try reader.read()
+        if reader.remaining > 0 { try restored.readRevisions(&reader) }
         try reader.finish()
         guard restored.byteCount <= SessionLimits.stateBytes else {
             throw .overLimit(UInt64(restored.byteCount), at: reader.offset)
@@ -90,6 +96,19 @@ extension RoomState {
         restored.position = nil
         restored.events.removeAll()
         self = restored
+    }
+
+    @_lifetime(reader: copy reader)
+    private mutating func readRevisions(_ reader: inout ByteReader) throws(WireError) {
+        let start: Int = reader.offset
+        for session in sessions.indices {
+            for record in sessions[session].journal.indices {
+                sessions[session].journal[record].revision = try reader.readPosition()
+            }
+        }
+        guard sessions.contains(where: { $0.journal.contains { $0.revision != .zero } }) else {
+            throw .invalid(at: start)
+        }
     }
 }
 

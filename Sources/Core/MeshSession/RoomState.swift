@@ -25,12 +25,21 @@ package struct RoomState: Sendable {
     /// The last entry that was applied; `nil` from a restore to the next one.
     package internal(set) var position: Position? = .zero
 
-    var events = RecentEvents()
+    var events: RecentEvents
+    let retention: Retention
     let digest: @Sendable ([UInt8]) -> Digest
 
     /// The state of a room that was just made; `digest` is the room's hash of 32 bytes.
-    package init(digest: @escaping @Sendable ([UInt8]) -> Digest) {
-        self.digest = digest
+    package init(
+        retention: RetentionLimits = .standard,
+        digest: @escaping @Sendable ([UInt8]) -> Digest
+    ) {
+        self.init(Retention(retention), digest: digest)
+    }
+
+    init(_ retention: Retention, digest: @escaping @Sendable ([UInt8]) -> Digest) {
+        (self.retention, self.digest) = (retention, digest)
+        events = RecentEvents(limit: Int(retention.recentEntries))
     }
 
     /// The session of this name.

@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshWire
 
 /// The limits of the room's state beyond those that other layers share (`30-consensus.md` §12).
@@ -15,13 +16,13 @@ package enum SessionLimits {
     /// Bytes of an element of a set.
     package static let elementBytes = 256
     /// Entries of a session's sequence that are kept.
-    package static let logEntries = 1024
+    package static let logEntries = RetentionLimits.standard.logEntries
     /// Bytes that these cost, 256 KiB.
     package static let logBytes = 256 << 10
     /// Nodes banned from one session.
     package static let bans = 64
     /// Participants of one session whose removal is remembered.
-    package static let kicked = 64
+    package static let kicked = RetentionLimits.standard.kicked
     /// Bytes of a journal's entry as a command, 2 KiB (`50-journal-and-playback.md` A3).
     package static let entryBytes = 2 << 10
     /// Entries of the journals of a room, and those of one node (`50-journal-and-playback.md` A9).
@@ -39,19 +40,19 @@ package enum SessionLimits {
     /// Bytes of an attachment's metadata that stand in its entry.
     package static let attachmentMetadataBytes = 1024
     /// Conflicts of a room that nobody has acknowledged.
-    package static let conflicts = 1024
+    package static let conflicts = RetentionLimits.standard.conflicts
     /// Bytes of these conflicts, 1 MiB.
     package static let conflictBytes = 1 << 20
     /// Members of a room, present and absent.
     package static let members = Limits.members + absentMembers
     /// Members that are absent and not forgotten yet; the longest absent goes first.
-    package static let absentMembers = 64
+    package static let absentMembers = RetentionLimits.standard.absentMembers
     /// Bytes of all activities and values of the room, 8 MB (`30-consensus.md` §12).
     package static let stateBytes = 8_000_000
     /// Bytes that a stored value costs beside its key and content.
     package static let valueOverheadBytes = 48
     /// Entries of the log whose events are kept for observers.
-    package static let recentEntries = 1024
+    package static let recentEntries = RetentionLimits.standard.recentEntries
     /// Bytes that these events keep alive.
     package static let recentBytes = 4 << 20
 }

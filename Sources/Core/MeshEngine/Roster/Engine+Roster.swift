@@ -25,7 +25,14 @@ extension Engine {
         let kind: Certificate.Kind =
             endpoint.kind(of: guest) != .temporary
             ? .member : programSlots.contains(slot) ? .program : .guest
-        guard let certificate = next.admit(guest, as: kind, by: identity, renews: kind == .member)
+        guard
+            let certificate = next.admit(
+                guest,
+                as: kind,
+                by: identity,
+                renews: kind == .member,
+                within: configuration.retention
+            )
         else { return }
         announce(certificate, in: next, now: now)
         recordAddresses()
@@ -148,7 +155,10 @@ extension Engine {
     mutating func setRoster(_ new: Roster, now: Instant) {
         var next: Roster = new
         next.rotateIfDue(using: &secrets)
-        next.prune(keeping: Set(observer.seen.members.map(\.process.nodeID)))
+        next.prune(
+            keeping: Set(observer.seen.members.map(\.process.nodeID)),
+            within: configuration.retention
+        )
         let former: Roster? = exchange(&roster, with: next)
         guard next.digest != former?.digest else { return }
         let isRotated: Bool = next.secret.generation != next.firstSecret.generation

@@ -1,3 +1,4 @@
+import MeshConsensus
 package import MeshCrypto
 package import MeshWire
 
@@ -6,11 +7,6 @@ package import MeshWire
 /// It is outside the log, because a connection must be judged before there is a view. Copies merge in
 /// any order with the same result, so a removal holds on whichever side of a partition it was made.
 package struct Roster: Sendable {
-    /// How many unused temporary keys are remembered.
-    private static let temporaryLimit: Int = 64
-    /// How many departures are remembered, for the copies that have missed them.
-    private static let departureLimit: Int = 64
-
     /// Seals beacons, and lets a member that missed a rotation begin a handshake.
     package let firstSecret: RoomSecret
     package private(set) var secret: RoomSecret
@@ -86,9 +82,12 @@ package struct Roster: Sendable {
         _ subject: NodeID,
         as kind: Certificate.Kind,
         by issuer: Identity,
-        renews: Bool = false
+        renews: Bool = false,
+        within limits: RetentionLimits = .standard
     ) -> Certificate? {
-        guard renews || !members.contains(subject) else { return nil }
+        guard renews || !members.contains(subject), certificates.count < limits.certificates else {
+            return nil
+        }
         let new: Certificate = certify(
             subject,
             as: kind,
@@ -165,7 +164,7 @@ package struct Roster: Sendable {
         for known in certificates { subjects[known.id] = known.subject }
         for new in update.certificates where subjects[new.id] == nil {
             let root: NodeID? = founder == .zero || founder == new.subject ? new.subject : nil
-            guard certificates.count < RosterUpdate.limit,
+            guard certificates.count < RosterUpdate.certificateLimit,
                 let issuer = new.parent == .zero ? root : subjects[new.parent],
                 new.kind != .departure || new.subject == issuer,
                 new.isSigned(by: issuer, room: secret.room)
@@ -180,10 +179,13 @@ package struct Roster: Sendable {
     }
 
     /// Forgets the oldest keys that have admitted nobody: temporary ones not in use, and those that left.
-    mutating func prune(keeping used: @autoclosure () -> Set<NodeID>) {
+    mutating func prune(
+        keeping used: @autoclosure () -> Set<NodeID>,
+        within limits: RetentionLimits = .standard
+    ) {
         let temporary: [Certificate] = certificates.filter { [.guest, .program].contains($0.kind) }
         let departures: [Certificate] = certificates.filter { $0.kind == .departure }
-        guard temporary.count > Self.temporaryLimit || departures.count > Self.departureLimit else {
+        guard temporary.count > limits.temporaryKeys || departures.count > limits.departures else {
             return
         }
         let used: Set<NodeID> = used()
@@ -194,8 +196,8 @@ package struct Roster: Sendable {
         let unused: [Certificate] = temporary.filter {
             !used.contains($0.subject) && !parents.contains($0.id)
         }
-        var dropped: Set<Digest> = Set(oldest(unused, beyond: Self.temporaryLimit).map(\.id))
-        for departure in oldest(departures, beyond: Self.departureLimit) {
+        var dropped: Set<Digest> = Set(oldest(unused, beyond: limits.temporaryKeys).map(\.id))
+        for departure in oldest(departures, beyond: limits.departures) {
             let ended: [Digest] = certificates.filter(departure.ends).map(\.id)
             if !ended.contains(where: parents.contains) { dropped.formUnion(ended) }
         }

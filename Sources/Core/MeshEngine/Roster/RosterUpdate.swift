@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshCrypto
 import MeshWire
 
@@ -29,8 +30,13 @@ struct Removal: Hashable, Sendable {
 /// count v · removals: subject 32 · serial u32 · author 32 · count v · kept 32 each
 /// ```
 struct RosterUpdate: Sendable {
-    /// The most certificates, and the most removals.
+    /// The most removals.
     static let limit: Int = 1024
+    /// The most certificates.
+    ///
+    /// Members stop admitting earlier, so that copies which fill up apart can still be merged, and
+    /// members can still leave.
+    static let certificateLimit: Int = RetentionLimits.standard.certificates + 256
     /// The most kept certificates in all removals together.
     static let keptLimit: Int = 8192
 
@@ -73,7 +79,7 @@ extension RosterUpdate {
         guard secret.room == firstSecret.room else { throw .invalid(at: Grant.byteCount) }
         founder = try reader.read()
         (certificates, removals) = ([], [])
-        for _ in 0..<(try reader.readCount(limit: Self.limit)) {
+        for _ in 0..<(try reader.readCount(limit: Self.certificateLimit)) {
             certificates.append(try Certificate(reading: &reader))
         }
         var budget: Int = Self.keptLimit

@@ -116,13 +116,13 @@ package struct ConflictList: Hashable, Sendable {
     private var byteCount: Int { conflicts.reduce(0) { $0 + $1.byteCount } }
 
     /// Lists a conflict after the earlier losses of its key, and counts each side that does not fit.
-    package mutating func add(_ conflict: Conflict) {
+    package mutating func add(_ conflict: Conflict, limit: Int = SessionLimits.conflicts) {
         let old: Conflict? = self.conflict(conflict.session, conflict.subject, conflict.key)
         let lost: [Conflict.Side] = (old?.lost ?? []) + conflict.lost
         var new = conflict
         new.base = old?.base ?? new.base
         new.lost = lost.suffix(Conflict.sides)
-        guard old != nil || conflicts.count < SessionLimits.conflicts,
+        guard old != nil || conflicts.count < limit,
             byteCount - (old?.byteCount ?? 0) + new.byteCount <= SessionLimits.conflictBytes
         else { return countUnlisted(conflict.lost.count) }
         countUnlisted(lost.count - new.lost.count)

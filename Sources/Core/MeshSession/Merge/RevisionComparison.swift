@@ -1,7 +1,7 @@
 import MeshConsensus
 import MeshWire
 
-/// Tells from revisions which branch changed a value or a session, when the state at the fork is gone.
+/// Tells from revisions which branch changed a value, an attachment or a session, when the state at the fork is gone.
 ///
 /// A value that both histories contain is unchanged, so whatever the other branch has in its place is newer.
 struct RevisionComparison {
@@ -21,16 +21,7 @@ struct RevisionComparison {
     /// Compares two different values; `isSameSession` says that one entry started both their sessions.
     func compare(winner: StoredValue?, loser: StoredValue?, isSameSession: Bool) -> Verdict {
         func isKnown(_ value: StoredValue, to side: SharedHistory.Side) -> Bool? {
-            guard let known = history.contains(value.version, on: side) else {
-                // In one session, revisions only rise, so an old one precedes the fork.
-                return isSameSession && history.fork != nil ? true : nil
-            }
-            // A merge gives a new revision to a value that the other branch may have had.
-            let isCopy: Bool = history.isMerge(
-                value.version,
-                on: side == .winner ? .loser : .winner
-            )
-            return !known && isCopy && history.fork != .zero ? nil : known
+            self.isKnown(value.version, to: side, isSameSession: isSameSession)
         }
         switch (winner, loser) {
         case (nil, nil): return .keepWinners
@@ -47,6 +38,28 @@ struct RevisionComparison {
         }
     }
 
+    /// Returns whether a branch certainly had an attachment, and so has withdrawn it if it lacks it now.
+    func hasSeen(_ record: JournalRecord, on side: SharedHistory.Side, isSameSession: Bool) -> Bool
+    {
+        record.revision != .zero
+            && isKnown(record.revision, to: side, isSameSession: isSameSession) == true
+    }
+
+    /// Returns whether a branch has seen a revision of the other one, or `nil` if that cannot be told.
+    private func isKnown(
+        _ revision: Position,
+        to side: SharedHistory.Side,
+        isSameSession: Bool
+    ) -> Bool? {
+        guard let known = history.contains(revision, on: side) else {
+            // In one session, revisions only rise, so an old one precedes the fork.
+            return isSameSession && history.fork != nil ? true : nil
+        }
+        // A merge gives a new revision to a value that the other branch may have had.
+        let isCopy: Bool = history.isMerge(revision, on: side == .winner ? .loser : .winner)
+        return !known && isCopy && history.fork != .zero ? nil : known
+    }
+
     /// What a branch that lacks a session did with it.
     enum Ending {
         case neverKnewIt
@@ -61,9 +74,9 @@ struct RevisionComparison {
         let changes: [Position] =
             [session.startedAt] + session.values.entries.map(\.value.version)
             + session.participants.map(\.joinedAt) + session.log.entries.map(\.position)
-        // Attachments have no revisions.
         let isUnused: Bool =
-            session.journal.isEmpty && changes.allSatisfy { history.contains($0, on: side) == true }
+            changes.allSatisfy { history.contains($0, on: side) == true }
+            && session.journal.allSatisfy { hasSeen($0, on: side, isSameSession: false) }
         return isUnused ? .endedIt : .contested
     }
 }

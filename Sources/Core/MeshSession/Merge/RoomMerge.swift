@@ -255,16 +255,26 @@ struct RoomMerge {
         _ changes: inout RoomPatch.Session
     ) {
         guard session.journal != mine.journal else { return }
-        let former = Set((before?.journal ?? []).map(\.entry.id))
         let (here, there) = (
             Set(mine.journal.map(\.entry.id)), Set(session.journal.map(\.entry.id))
         )
-        changes.removed = mine.journal.map(\.entry.id).filter {
-            former.contains($0) && !there.contains($0)
+        let former: Set<AttachmentID> = Set((before?.journal ?? []).map(\.entry.id))
+        func wasWithdrawn(_ record: JournalRecord, on side: SharedHistory.Side) -> Bool {
+            guard base == nil else { return former.contains(record.entry.id) }
+            // A session that is folded into another one never had that one's attachments.
+            return session.id == mine.id
+                && revisions.hasSeen(
+                    record,
+                    on: side,
+                    isSameSession: session.startedAt == mine.startedAt
+                )
         }
+        changes.removed = mine.journal.filter {
+            !there.contains($0.entry.id) && wasWithdrawn($0, on: .loser)
+        }.map(\.entry.id)
         var room = SessionLimits.journalEntries - ours.journalCount + changes.removed.count
         for record in session.journal
-        where !here.contains(record.entry.id) && !former.contains(record.entry.id) && room > 0 {
+        where !here.contains(record.entry.id) && !wasWithdrawn(record, on: .winner) && room > 0 {
             changes.added.append(record)
             room -= 1
         }

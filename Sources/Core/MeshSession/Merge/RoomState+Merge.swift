@@ -40,7 +40,7 @@ extension RoomState {
                 heir.map { .replaced(by: $0.activity.identifier) } ?? .endedElsewhere
             )
         }
-        for session in patch.started { bring(session) }
+        for session in patch.started { bring(session, at: position) }
         for changes in patch.sessions { take(changes, at: position) }
         // Only after the joins: a session ends with its last participant, and its values with it.
         for member in members
@@ -49,7 +49,7 @@ extension RoomState {
         }
         for item in patch.settled { settle(item.session, item.subject, item.key) }
         for conflict in patch.conflicts {
-            conflicts.add(conflict)
+            conflicts.add(conflict, limit: Int(retention.conflicts))
             events.append(.conflictFound(conflict))
         }
         conflicts.countUnlisted(Int(patch.unlisted))
@@ -57,7 +57,7 @@ extension RoomState {
     }
 
     /// A session of the losing branch, with those of its participants whose processes are known here.
-    private mutating func bring(_ session: RoomSession) {
+    private mutating func bring(_ session: RoomSession, at position: Position) {
         guard sessionIndex(session.id) == nil, slotIndex(session.slot) == nil,
             sessions.count < Limits.sessions,
             byteCount + session.byteCount <= SessionLimits.stateBytes
@@ -70,6 +70,7 @@ extension RoomState {
             return participant
         }
         session.keep(known)
+        for index in session.journal.indices { session.journal[index].revision = position }
         let index = sessions.firstIndex { session.id < $0.id } ?? sessions.count
         sessions.insert(session, at: index)
         for event in RoomDifference(bringing: session).events { events.append(event) }
@@ -82,10 +83,10 @@ extension RoomState {
         }
         sessions[first].bans.sort()
         sessions[first].kicked = Array(
-            (sessions[first].kicked + changes.kicked).suffix(SessionLimits.kicked)
+            (sessions[first].kicked + changes.kicked).suffix(Int(retention.kicked))
         )
         for value in changes.values { take(value, sessionAt: first, at: position) }
-        takeJournal(changes, sessionAt: first)
+        takeJournal(changes, sessionAt: first, at: position)
         // Who leaves goes first, so that a process is never there twice; the last one waits until
         // somebody has come, or the session would end.
         let steward = sessions[first].steward ?? .zero
@@ -111,17 +112,22 @@ extension RoomState {
         }
     }
 
-    private mutating func takeJournal(_ changes: RoomPatch.Session, sessionAt index: Int) {
+    private mutating func takeJournal(
+        _ changes: RoomPatch.Session,
+        sessionAt index: Int,
+        at position: Position
+    ) {
         let id = sessions[index].id
         for attachment in changes.removed where sessions[index].attachment(attachment) != nil {
             sessions[index].journal.removeAll { $0.entry.id == attachment }
             events.append(.attachmentRemoved(id, attachment))
         }
-        for record in changes.added {
+        for var record in changes.added {
             guard journalCount < SessionLimits.journalEntries,
                 byteCount + record.entry.byteCount <= SessionLimits.stateBytes,
                 !sessions.contains(where: { $0.attachment(record.entry.id) != nil })
             else { continue }
+            record.revision = position
             sessions[index].journal.append(record)
             events.append(.attachmentAdded(id, record))
         }

@@ -61,7 +61,7 @@ package final class EngineProcess: MeshProcess {
         configuration.unixOrigin = Self.unixOrigin - clock.offset.components.seconds
         configuration.createsOpenRooms = isOpen
         configuration.verifier = verifier
-        configuration.consensus = { $0.retention = retention }
+        configuration.retention = retention
         if disk != nil { configuration.kind = .durable(store: 0) }
         engine = Engine(
             configuration: configuration,

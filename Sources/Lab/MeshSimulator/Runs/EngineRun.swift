@@ -114,7 +114,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             return
         }
         leavers.remove(index)
-        let state: RecoveredState? = try cluster.storedState(of: index)
+        let state: RecoveredState? = try cluster.storedState(of: index, retention: swarm.retention)
         try perform(.resumeRoom(takeRequest(index, .control), record, state: state), on: index)
     }
 

@@ -14,7 +14,20 @@ extension Swarm {
         limits.lostProcesses = random.pick([2, 4, limits.lostProcesses])
         limits.tombstones = random.pick([4, 16, limits.tombstones])
         limits.mergedCommands = random.pick([4, limits.mergedCommands, limits.mergedCommands])
+        for (path, small) in rareLimits where random.happens(0.3) {
+            limits[keyPath: path] = random.pick(small)
+        }
         return limits
+    }
+
+    /// The limits that fewer runs lower, each with its small values.
+    private static var rareLimits: [(WritableKeyPath<RetentionLimits, Int>, [Int])] {
+        [
+            (\.absentOrigins, [1, 2]), (\.absentMembers, [1, 2]), (\.conflicts, [1, 4]),
+            (\.kicked, [1]), (\.logEntries, [1, 3]), (\.recentEntries, [1, 4, 16]),
+            (\.certificates, [10, 14]), (\.departures, [1, 2]), (\.temporaryKeys, [1]),
+            (\.departedSenders, [1, 2]), (\.droppedParticipants, [1, 2]),
+        ]
     }
 
     /// Keeps one node away for most of the run, while it and another one restart again and again.

@@ -169,9 +169,15 @@ extension SimulatedCluster where Process == EngineProcess {
     }
 
     /// Returns the room's state on a node's disk, if it has one.
-    package func storedState(of index: Int) throws(Violation) -> RecoveredState? {
+    package func storedState(
+        of index: Int,
+        retention: RetentionLimits = .standard
+    ) throws(Violation) -> RecoveredState? {
         do {
-            return try RecoveredState(room: disks[index]?.contents ?? StoredState())
+            return try RecoveredState(
+                room: disks[index]?.contents ?? StoredState(),
+                retention: retention
+            )
         } catch {
             let detail: String = "\(life(index)) cannot read its own: \(error)"
             throw Violation("a disk holds a whole state", detail)
