@@ -64,6 +64,26 @@ struct LineageGapTests {
         #expect(shared.contains(position(499), on: .loser) == false)
     }
 
+    @Test("a forgotten write precedes a shared view only if its branch went through that view")
+    func mergedFork() throws {
+        var room = history(1...500, newest: 4, absentSince: [51])
+        let laptop = history(1...60, fork: 50, newest: 16)
+        func precedes() -> Bool {
+            SharedHistory(winner: room, loser: laptop, fork: Fork(room, laptop))
+                .precedesSharedView(position(20), on: .winner)
+        }
+        #expect(precedes())
+        for index in room.views.indices.dropLast(4) { room.views[index].isMerged = true }
+        #expect(!precedes())
+        for view in room.views {
+            var writer = ByteWriter()
+            view.encode(into: &writer)
+            let bytes = writer.bytes
+            var reader = ByteReader(bytes.raw)
+            #expect(try LineageView(reading: &reader) == view)
+        }
+    }
+
     @Test("a first view that is kept does not make a history complete")
     func firstView() {
         let room = history(1...500, newest: 4, absentSince: [2])

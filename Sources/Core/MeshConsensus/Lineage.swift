@@ -12,9 +12,14 @@ struct LineageView: Hashable, Sendable {
     var until: UInt64
     var parents: [Epoch]
     var tags: [UInt64]
+    /// Whether the history took the view in by a merge, rather than going through it.
+    var isMerged: Bool = false
 }
 
 extension LineageView: WireValue {
+    /// The bit of the encoded index that holds ``isMerged``; no index is that high.
+    private static let mergedBit: UInt64 = 1 << 63
+
     /// Creates the record of a view that starts with `entry`, and has not ended.
     init(_ view: View, entry: Entry) {
         (epoch, index, hash, until) = (view.epoch, entry.position.index, entry.hash, .max)
@@ -22,7 +27,7 @@ extension LineageView: WireValue {
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.put(epoch, index, hash, until, parents, tags)
+        writer.put(epoch, index | (isMerged ? Self.mergedBit : 0), hash, until, parents, tags)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
@@ -31,6 +36,7 @@ extension LineageView: WireValue {
         )
         parents = try reader.take(atMost: ConsensusLimits.parents)
         tags = try reader.take(atMost: Limits.members)
+        (isMerged, index) = (index & Self.mergedBit != 0, index & ~Self.mergedBit)
     }
 }
 

@@ -145,10 +145,11 @@ struct Replica: Sendable {
         at position: Position,
         _ limits: RetentionLimits
     ) {
-        for view in record.views {
+        for var view in record.views {
             if let place = lineage.lastIndex(where: { $0.epoch == view.epoch }) {
                 lineage[place].until = max(lineage[place].until, view.until)
             } else {
+                view.isMerged = true
                 // Before the view that took it in.
                 lineage.insert(view, at: max(lineage.count - 1, 0))
             }

@@ -8,6 +8,8 @@ package struct SharedHistory: Sendable {
     package let fork: Position?
     private let winner: Lineage?
     private let loser: Lineage?
+    /// The newest shared view that each branch went through itself.
+    private var lastShared: (winner: Epoch, loser: Epoch) = (.zero, .zero)
 
     /// A history of which nothing is known.
     package init() { (fork, winner, loser) = (nil, nil, nil) }
@@ -15,6 +17,17 @@ package struct SharedHistory: Sendable {
     init(winner: Lineage, loser: Lineage, fork: Fork) {
         (self.winner, self.loser) = (winner.filled(from: loser), loser.filled(from: winner))
         self.fork = fork == .unknown ? nil : fork.position
+        func last(of own: Lineage, sharedWith other: Lineage) -> Epoch {
+            own.common(with: other).filter { !$0.isMerged }.map(\.epoch).max() ?? .zero
+        }
+        lastShared = (last(of: winner, sharedWith: loser), last(of: loser, sharedWith: winner))
+    }
+
+    /// Returns whether a branch wrote an entry before it went through a view that both branches contain.
+    ///
+    /// It is not enough to be older than the fork: the branch may have taken the fork in by a merge.
+    package func precedesSharedView(_ position: Position, on side: Side) -> Bool {
+        position.epoch < (side == .winner ? lastShared.winner : lastShared.loser)
     }
 
     /// Returns whether a branch contains an entry of the other one, or `nil` if it has forgotten that.

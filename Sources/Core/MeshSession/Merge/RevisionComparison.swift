@@ -51,12 +51,13 @@ struct RevisionComparison {
         to side: SharedHistory.Side,
         isSameSession: Bool
     ) -> Bool? {
+        let writer: SharedHistory.Side = side == .winner ? .loser : .winner
         guard let known = history.contains(revision, on: side) else {
-            // In one session, revisions only rise, so an old one precedes the fork.
-            return isSameSession && history.fork != nil ? true : nil
+            return isSameSession && history.fork != nil
+                && history.precedesSharedView(revision, on: writer) ? true : nil
         }
         // A merge gives a new revision to a value that the other branch may have had.
-        let isCopy: Bool = history.isMerge(revision, on: side == .winner ? .loser : .winner)
+        let isCopy: Bool = history.isMerge(revision, on: writer)
         return !known && isCopy && history.fork != .zero ? nil : known
     }
 
