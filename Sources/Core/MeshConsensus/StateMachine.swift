@@ -50,6 +50,8 @@ package struct LosingBranch: Sendable {
     /// Its commands since the fork that the winner did not run, in their order, as far as its log
     /// still had them.
     package var commands: [BranchCommand]
+    /// Its commands that the winner has run as well, because their origins retried them there.
+    package var repeated: [BranchCommand] = []
     /// Which entries of each branch the other contains.
     package var history: SharedHistory = SharedHistory()
 

@@ -22,6 +22,9 @@ struct ValueMerge {
     private var deleted: Set<ValueSlot> = []
     /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
     private var incremented: Set<ValueSlot> = []
+    /// Where the loser wrote what the winner has written too, and the sums that both have added.
+    private var repeatedWrites: Set<Position> = []
+    private var repeatedSums: [ValueSlot: Int64] = [:]
     private var fates: [ValueSlot: MergeOutcome] = [:]
     /// The conflicts of the session that is being merged.
     private var found: [Conflict] = []
@@ -37,6 +40,18 @@ struct ValueMerge {
                     deleted.insert(ValueSlot(command.session, edit.key))
                 }
             case .add(let key, _): incremented.insert(ValueSlot(command.session, key))
+            default: break
+            }
+        }
+        for record in branch.repeated {
+            if case .refused? = record.result.flatMap({ try? CommandResult(decoding: $0) }) {
+                continue
+            }
+            let command: Command = record.command
+            switch try? RoomCommand(type: command.type, payload: command.payload) {
+            case .put, .compareAndSet, .edit: repeatedWrites.insert(record.position)
+            case .add(let key, let amount):
+                repeatedSums[ValueSlot(command.session, key), default: 0] &+= amount
             default: break
             }
         }
@@ -65,6 +80,11 @@ struct ValueMerge {
             let theirs: StoredValue? = session.values[key]
             let ours: StoredValue? = mine.values[key]
             let slot: ValueSlot = ValueSlot(session.id, key)
+            if let theirs, repeatedWrites.contains(theirs.version), session.id == mine.id {
+                // Whatever the winner has now came after its own run of that write.
+                fates[slot] = .superseded
+                continue
+            }
             guard hasBase else {
                 mergeWithoutBase(key, of: session, into: mine, &changes)
                 continue
@@ -78,7 +98,11 @@ struct ValueMerge {
                 fates[slot] = .applied
             } else if ours?.content == theirs?.content, !isSum {
                 fates[slot] = .joined
-            } else if let joined = Self.join(old?.content, ours?.content, theirs?.content) {
+            } else if let joined = Self.join(
+                old?.content,
+                ours?.content,
+                ownPart(of: theirs, in: slot)
+            ) {
                 if joined != ours?.content {
                     changes.append(
                         .init(key: key, content: joined, author: theirs?.author ?? .zero)
@@ -145,6 +169,12 @@ struct ValueMerge {
         kept: StoredValue?,
         lost: StoredValue?
     ) { found.append(Conflict(value: key, in: session, base: base, kept: kept, lost: lost)) }
+
+    /// Returns the loser's value without the additions that the winner has made too.
+    private func ownPart(of value: StoredValue?, in slot: ValueSlot) -> ValueContent? {
+        guard case .counter(let sum)? = value?.content else { return value?.content }
+        return .counter(sum &- repeatedSums[slot, default: 0])
+    }
 
     /// Counters and sets that both changed from one state; `nil` if they cannot be joined.
     private static func join(
