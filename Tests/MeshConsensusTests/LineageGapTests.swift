@@ -22,7 +22,8 @@ struct LineageGapTests {
                 hash: .zero,
                 until: $0 == counters.upperBound ? .max : $0 * 10,
                 parents: $0 == 1 ? [] : [epoch($0 - 1)],
-                tags: []
+                tags: [],
+                isOwn: true
             )
         }
         var absences = Absences()
@@ -73,7 +74,7 @@ struct LineageGapTests {
                 .precedesSharedView(position(20), on: .winner)
         }
         #expect(precedes())
-        for index in room.views.indices.dropLast(4) { room.views[index].isMerged = true }
+        for index in room.views.indices.dropLast(4) { room.views[index].isOwn = false }
         #expect(!precedes())
         for view in room.views {
             var writer = ByteWriter()

@@ -12,22 +12,24 @@ struct LineageView: Hashable, Sendable {
     var until: UInt64
     var parents: [Epoch]
     var tags: [UInt64]
-    /// Whether the history took the view in by a merge, rather than going through it.
-    var isMerged: Bool = false
+    /// Whether the history went through the view, and did not take it in by a merge.
+    ///
+    /// Older formats do not say, and read as `false`.
+    var isOwn: Bool = false
 }
 
 extension LineageView: WireValue {
-    /// The bit of the encoded index that holds ``isMerged``; no index is that high.
-    private static let mergedBit: UInt64 = 1 << 63
+    /// The bit of the encoded index that holds ``isOwn``; no index is that high.
+    private static let ownBit: UInt64 = 1 << 63
 
     /// Creates the record of a view that starts with `entry`, and has not ended.
     init(_ view: View, entry: Entry) {
         (epoch, index, hash, until) = (view.epoch, entry.position.index, entry.hash, .max)
-        (parents, tags) = (view.parents, view.tags)
+        (parents, tags, isOwn) = (view.parents, view.tags, true)
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.put(epoch, index | (isMerged ? Self.mergedBit : 0), hash, until, parents, tags)
+        writer.put(epoch, index | (isOwn ? Self.ownBit : 0), hash, until, parents, tags)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
@@ -36,7 +38,7 @@ extension LineageView: WireValue {
         )
         parents = try reader.take(atMost: ConsensusLimits.parents)
         tags = try reader.take(atMost: Limits.members)
-        (isMerged, index) = (index & Self.mergedBit != 0, index & ~Self.mergedBit)
+        (isOwn, index) = (index & Self.ownBit != 0, index & ~Self.ownBit)
     }
 }
 

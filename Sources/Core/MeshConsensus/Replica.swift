@@ -149,7 +149,7 @@ struct Replica: Sendable {
             if let place = lineage.lastIndex(where: { $0.epoch == view.epoch }) {
                 lineage[place].until = max(lineage[place].until, view.until)
             } else {
-                view.isMerged = true
+                view.isOwn = false
                 // Before the view that took it in.
                 lineage.insert(view, at: max(lineage.count - 1, 0))
             }

@@ -18,7 +18,7 @@ package struct SharedHistory: Sendable {
         (self.winner, self.loser) = (winner.filled(from: loser), loser.filled(from: winner))
         self.fork = fork == .unknown ? nil : fork.position
         func last(of own: Lineage, sharedWith other: Lineage) -> Epoch {
-            own.common(with: other).filter { !$0.isMerged }.map(\.epoch).max() ?? .zero
+            own.common(with: other).filter(\.isOwn).map(\.epoch).max() ?? .zero
         }
         lastShared = (last(of: winner, sharedWith: loser), last(of: loser, sharedWith: winner))
     }

@@ -53,7 +53,7 @@ struct RevisionComparison {
     ) -> Bool? {
         let writer: SharedHistory.Side = side == .winner ? .loser : .winner
         guard let known = history.contains(revision, on: side) else {
-            return isSameSession && history.fork != nil
+            return isSameSession
                 && history.precedesSharedView(revision, on: writer) ? true : nil
         }
         // A merge gives a new revision to a value that the other branch may have had.
