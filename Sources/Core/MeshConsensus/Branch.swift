@@ -185,36 +185,6 @@ struct BranchMerger {
         return handed
     }
 
-    /// Returns the commands of a losing branch that this log has too, with the same outcome.
-    private func repeatedCommands(
-        of handed: HandedBranch,
-        in ours: Replica,
-        history: Lineage
-    ) -> [LosingBranch.BranchCommand] {
-        var theirs: [CommandKey: (position: Position, result: [UInt8]?)] = [:]
-        for former in handed.branch.commands where [.applied, .joined].contains(former.outcome) {
-            theirs[CommandKey(former.command)] = (former.position, nil)
-        }
-        for record in handed.branch.origins {
-            for outcome in record.outcomes where !outcome.isRefused {
-                let key: CommandKey = CommandKey(origin: record.origin, sequence: outcome.sequence)
-                theirs[key] = (outcome.position, outcome.result)
-            }
-        }
-        return log.entries.compactMap { entry in
-            guard let command = entry.command, !command.requiresPrimary,
-                let (position, result) = theirs.removeValue(forKey: CommandKey(command)),
-                !history.covers(position), !history.mayHaveForgotten(position.epoch),
-                ours.machine.isSameOutcome(
-                    of: command,
-                    result,
-                    ours.answer(to: CommandKey(command)).outcome?.result
-                )
-            else { return nil }
-            return LosingBranch.BranchCommand(position: position, command: command, result: result)
-        }
-    }
-
     /// The merge entry of a branch; my log ends with the entry of the view that takes it in.
     func mergeEntry(_ handed: HandedBranch, winner: Epoch) -> Entry {
         var ours = replica
@@ -279,7 +249,7 @@ struct BranchMerger {
                 members: branch.members.map(\.process),
                 buried: buried,
                 commands: planned.map(\.command),
-                repeated: repeatedCommands(of: handed, in: ours, history: history),
+                repeated: handed.commands(repeatedIn: log, of: ours, history: history),
                 history: SharedHistory(winner: listed, loser: handed.history, fork: fork)
             )
         )

@@ -51,9 +51,19 @@ package struct LosingBranch: Sendable {
     /// still had them.
     package var commands: [BranchCommand]
     /// Its commands that the winner has run as well, because their origins retried them there.
-    package var repeated: [BranchCommand] = []
+    package var repeated: [RepeatedCommand] = []
     /// Which entries of each branch the other contains.
     package var history: SharedHistory = SharedHistory()
+
+    /// A command that both branches have run.
+    package struct RepeatedCommand: Sendable {
+        package let command: Command
+        package let onWinner: Position
+        /// `nil` if the loser has forgotten the command, and so only may have run it.
+        package let onLoser: Position?
+        /// Its result on the losing branch, if that is still known.
+        package let result: [UInt8]?
+    }
 
     /// A command and what it gave.
     package struct BranchCommand: Sendable {

@@ -22,9 +22,7 @@ struct ValueMerge {
     private var deleted: Set<ValueSlot> = []
     /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
     private var incremented: Set<ValueSlot> = []
-    /// Where the loser wrote what the winner has written too, and the sums that both have added.
-    private var repeatedWrites: Set<Position> = []
-    private var repeatedSums: [ValueSlot: Int64] = [:]
+    private let repeated: RepeatedChanges
     private var fates: [ValueSlot: MergeOutcome] = [:]
     /// The conflicts of the session that is being merged.
     private var found: [Conflict] = []
@@ -32,6 +30,7 @@ struct ValueMerge {
     init(_ branch: LosingBranch, freeBytes: Int) {
         (hasBase, self.freeBytes) = (branch.base is RoomState, freeBytes)
         revisions = RevisionComparison(history: branch.history)
+        repeated = RepeatedChanges(branch.repeated)
         for command in branch.commands.map(\.command) {
             switch try? RoomCommand(type: command.type, payload: command.payload) {
             case .delete(let key, _): deleted.insert(ValueSlot(command.session, key))
@@ -40,18 +39,6 @@ struct ValueMerge {
                     deleted.insert(ValueSlot(command.session, edit.key))
                 }
             case .add(let key, _): incremented.insert(ValueSlot(command.session, key))
-            default: break
-            }
-        }
-        for record in branch.repeated {
-            if case .refused? = record.result.flatMap({ try? CommandResult(decoding: $0) }) {
-                continue
-            }
-            let command: Command = record.command
-            switch try? RoomCommand(type: command.type, payload: command.payload) {
-            case .put, .compareAndSet, .edit: repeatedWrites.insert(record.position)
-            case .add(let key, let amount):
-                repeatedSums[ValueSlot(command.session, key), default: 0] &+= amount
             default: break
             }
         }
@@ -74,15 +61,20 @@ struct ValueMerge {
     ) -> [RoomPatch.Value] {
         var changes: [RoomPatch.Value] = []
         var keys: [String] = session.values.entries.map(\.key)
-        let former: [String] = ((hasBase ? before : mine)?.values.entries ?? []).map(\.key)
+        var former: [String] = ((hasBase ? before : mine)?.values.entries ?? []).map(\.key)
+        if hasBase {
+            former += mine.values.entries.filter {
+                repeated.onWinner($0.value) != nil && before?.values[$0.key] == nil
+            }.map(\.key)
+        }
         keys += former.filter { session.values[$0] == nil }
         for key in keys {
             let theirs: StoredValue? = session.values[key]
             let ours: StoredValue? = mine.values[key]
             let slot: ValueSlot = ValueSlot(session.id, key)
-            if let theirs, repeatedWrites.contains(theirs.version), session.id == mine.id {
-                // Whatever the winner has now came after its own run of that write.
-                fates[slot] = .superseded
+            if session.startedAt == mine.startedAt, theirs == nil || theirs != before?.values[key],
+                mergeRepeated(key, of: session.id, ours: ours, theirs: theirs, &changes)
+            {
                 continue
             }
             guard hasBase else {
@@ -101,7 +93,7 @@ struct ValueMerge {
             } else if let joined = Self.join(
                 old?.content,
                 ours?.content,
-                ownPart(of: theirs, in: slot)
+                repeated.ownPart(of: theirs, in: slot)
             ) {
                 if joined != ours?.content {
                     changes.append(
@@ -122,6 +114,33 @@ struct ValueMerge {
         bound(&changes, of: mine, session.id)
         conflicts += exchange(&found, with: [])
         return changes
+    }
+
+    /// Merges a value that one branch has from a write that both have run, and returns whether it is one.
+    ///
+    /// Whatever the other branch has now came after its own run of that write.
+    private mutating func mergeRepeated(
+        _ key: String,
+        of session: SessionID,
+        ours: StoredValue?,
+        theirs: StoredValue?,
+        _ changes: inout [RoomPatch.Value]
+    ) -> Bool {
+        let slot: ValueSlot = ValueSlot(session, key)
+        if let theirs, repeated.isOnLoser(theirs) {
+            fates[slot] = .superseded
+            return true
+        }
+        switch ours.flatMap(repeated.onWinner) {
+        case .certain? where ours?.content != theirs?.content:
+            changes.append(.init(key: key, theirs))
+            fates[slot] = .applied
+        case .possible? where theirs == nil:
+            fates[slot] = .conflict
+            list(session, key, nil, kept: ours, lost: nil)
+        default: return false
+        }
+        return true
     }
 
     /// Merges one value when neither branch has kept the state at the fork.
@@ -169,12 +188,6 @@ struct ValueMerge {
         kept: StoredValue?,
         lost: StoredValue?
     ) { found.append(Conflict(value: key, in: session, base: base, kept: kept, lost: lost)) }
-
-    /// Returns the loser's value without the additions that the winner has made too.
-    private func ownPart(of value: StoredValue?, in slot: ValueSlot) -> ValueContent? {
-        guard case .counter(let sum)? = value?.content else { return value?.content }
-        return .counter(sum &- repeatedSums[slot, default: 0])
-    }
 
     /// Counters and sets that both changed from one state; `nil` if they cannot be joined.
     private static func join(
