@@ -55,6 +55,16 @@ struct LongRunningRoomTests {
         try room[2].shell("huddle adopt; huddle remove ada")
     }
 
+    @Test("a removal that nobody has heard of holds when its author leaves and is invited again")
+    func unheardRemoval() throws {
+        let room = try Household(["ada", "bob", "cy"])
+        for home in [room[0], room[2]] { try home.shell("huddle down") }
+        try room[1].shell("huddle remove cy; huddle leave")
+        try room[0].shell(Self.up)
+        try room[1].shell("huddle join '\(room.link())'")
+        try room[0].eventually("! huddle peers | grep cy")
+    }
+
     @Test("a member that has left is not listed, and can be invited again or removed")
     func departure() throws {
         let room = try Household(["ada", "bob", "cy"])

@@ -116,6 +116,9 @@ extension Node {
         guard var record = try? storage.load(granted.secret.room) else { throw .notAdmitted }
         var roster: Roster? = granted.roster
         if let known = record.roster { roster?.merge(known) }
+        do { try roster?.merge(removals: storage.formerRemovals(in: granted.secret.room)) } catch {
+            throw .notAdmitted
+        }
         (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
         // A record whose secrets were forgotten has no policy either; the stored state has it.
         if record.secret.counter == 0 { record.policy = nil }

@@ -85,7 +85,7 @@ extension Node {
         // Only a durable member in the view is sure to get what this node has acknowledged.
         let isAlone: Bool =
             stay.view?.isUsable != true || stay.view?.members.count(where: \.isDurable) == 1
-        let name: String = currentRoomName
+        let (name, roster): (String, Roster?) = (currentRoomName, storage.record?.roster)
         // A pending entry reports that it was cancelled, not that nothing was found.
         if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0, isFinal: true) }) else {
@@ -94,7 +94,11 @@ extension Node {
         storage.record = nil
         guard let room else { return nil }
         let isSoleCopy: Bool = isShared && (isAlone || driver.engine.hasLeftUnconfirmed)
-        if isSoleCopy { storage.forgetSecrets(of: room, name: name) } else { storage.delete(room) }
+        if isSoleCopy {
+            storage.forgetSecrets(of: room, name: name, roster: roster)
+        } else {
+            storage.delete(room)
+        }
         await storage.flush()
         guard let failure = storage.failure else {
             return isSoleCopy ? storage.databasePath(of: room) : nil

@@ -5,7 +5,7 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// policy · [2 · roster | 3 · roster, if the node has a database | FF, if it was removed or has left]
+/// policy · [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty.
 struct RecordState {
@@ -14,11 +14,15 @@ struct RecordState {
     /// Whether the node stores the room in a database, so that a missing one is damage.
     var isDurable: Bool = false
     var isEvicted: Bool = false
+    /// What remains of the roster when the node is out of the room; no other member may know of them.
+    var removals: [UInt8] = []
 
     var encoded: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         policy.encode(into: &writer)
-        guard !isEvicted else { return writer.bytes + [0xff] }
+        guard !isEvicted else {
+            return writer.bytes + [0xff] + (roster?.encodedRemovals ?? removals)
+        }
         return writer.bytes + (roster.map { [isDurable ? 3 : 2] + $0.encoded } ?? [])
     }
 }
@@ -30,7 +34,7 @@ extension RecordState {
         policy = try .init(reading: &reader)
         guard reader.remaining > 0 else { return }
         switch try reader.read(UInt8.self) {
-        case 0xff: isEvicted = true
+        case 0xff: (isEvicted, removals) = (true, try reader.readBytes(reader.remaining))
         case let format where format == 2 || format == 3:
             (roster, isDurable) = (
                 try Roster(decoding: reader.readBytes(reader.remaining)), format == 3

@@ -218,7 +218,7 @@ final class RoomStorage {
     }
 
     /// Overwrites a room's record, and keeps its state for a later invitation.
-    func forgetSecrets(of room: RoomID, name: String) {
+    func forgetSecrets(of room: RoomID, name: String, roster: Roster?) {
         var random: SystemSecrets = SystemSecrets()
         closeDatabase()
         save(
@@ -226,7 +226,7 @@ final class RoomStorage {
                 secret: RoomSecret(room: room, counter: 0, secret: random.secret()),
                 name: name,
                 addresses: [],
-                state: RecordState(isEvicted: true).encoded,
+                state: RecordState(roster: roster, isEvicted: true).encoded,
                 savedSeconds: SystemClock.unixSeconds()
             )
         )
@@ -300,6 +300,12 @@ final class RoomStorage {
     /// Returns the record of a room, even if the node has left it or was removed.
     func load(_ room: RoomID) throws(HuddleError) -> MeshEngine.RoomRecord? {
         try find(room)?.record
+    }
+
+    /// Returns the encoded removals that the node knew of when it left a room or was removed from it.
+    func formerRemovals(in room: RoomID) -> [UInt8] {
+        let stored: MeshStore.RoomRecord? = try? store?.load().records.first { $0.room == room }
+        return stored.flatMap { try? RecordState(decoding: $0.state) }?.removals ?? []
     }
 
     /// Returns the given room, or else the last one that the node has not left of its own will.

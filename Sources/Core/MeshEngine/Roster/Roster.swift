@@ -48,6 +48,19 @@ package struct Roster: Sendable {
     /// Contains the secrets.
     package var encoded: [UInt8] { update(with: certificates).encoded }
 
+    /// The removals alone, which a node keeps while it is out of the room; empty if there are none.
+    package var encodedRemovals: [UInt8] { removals.isEmpty ? [] : RosterUpdate.encode(removals) }
+
+    /// Adds the removals of ``encodedRemovals``.
+    package mutating func merge(removals bytes: [UInt8]) throws(WireError) {
+        guard !bytes.isEmpty else { return }
+        var reader: ByteReader = ByteReader(bytes.raw)
+        var former: RosterUpdate = update(with: [])
+        former.removals = try RosterUpdate.readRemovals(&reader)
+        try reader.finish()
+        merge(former)
+    }
+
     /// Whether the room secret alone admits a key, as in a room that version 1 stored.
     package var isOpen: Bool { founder == .zero && removals.isEmpty }
 

@@ -82,6 +82,13 @@ extension RosterUpdate {
         for _ in 0..<(try reader.readCount(limit: Self.certificateLimit)) {
             certificates.append(try Certificate(reading: &reader))
         }
+        removals = try Self.readRemovals(&reader)
+        try reader.finish()
+    }
+
+    @_lifetime(reader: copy reader)
+    static func readRemovals(_ reader: inout ByteReader) throws(WireError) -> [Removal] {
+        var removals: [Removal] = []
         var budget: Int = Self.keptLimit
         for _ in 0..<(try reader.readCount(limit: Self.limit)) {
             var removal: Removal = Removal(
@@ -95,6 +102,6 @@ extension RosterUpdate {
             budget -= removal.kept.count
             removals.append(removal)
         }
-        try reader.finish()
+        return removals
     }
 }

@@ -23,6 +23,8 @@ struct Removals {
         invited[guest] = max(invited[guest] ?? 0, roster?.serials[guest] ?? 0)
     }
 
+    mutating func forget(at node: Int) { known[node] = nil }
+
     func check(connection peer: NodeID, at life: Life) throws(Violation) {
         guard removed(at: life.node).contains(peer) else { return }
         throw Violation(Self.invariant, "\(life) is connected to \(peer), which it saw removed")

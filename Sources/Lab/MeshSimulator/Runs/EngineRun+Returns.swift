@@ -30,6 +30,8 @@ extension EngineRun {
         try restart(index)
         returning.willJoin(life(index))
         let stored: [RoomID] = try cluster.storedState(of: index) == nil ? [] : [room]
+        // A node that has stored nothing of the room joins like a new one.
+        if stored.isEmpty { removals.forget(at: index) }
         let target: JoinTarget = .code(open.code, near: world.nodes[author].address)
         try perform(.join(takeRequest(index, .control), target, stored: stored), on: index)
     }

@@ -4,8 +4,8 @@ import MeshEngine
 struct ReturningMembers {
     private var quitters: Set<Life> = []
     private var joiners: Set<Life> = []
-    /// The last roster of each node that is out of the room.
-    private var formerRosters: [Int: Roster] = [:]
+    /// The removals that each node knew of when it left the room.
+    private var formerRemovals: [Int: [UInt8]] = [:]
 
     /// The processes that are following an invitation, sorted.
     var guests: [Life] { joiners.sorted() }
@@ -16,7 +16,9 @@ struct ReturningMembers {
 
     mutating func willQuit(_ life: Life) { quitters.insert(life) }
 
-    mutating func didLeave(_ node: Int, with roster: Roster?) { formerRosters[node] = roster }
+    mutating func didLeave(_ node: Int, with roster: Roster?) {
+        formerRemovals[node] = roster?.encodedRemovals
+    }
 
     mutating func willJoin(_ life: Life) { joiners.insert(life) }
 
@@ -27,7 +29,7 @@ struct ReturningMembers {
     /// Ends the attempt of a node that has a stored room, and returns the record to resume it with.
     mutating func resume(_ life: Life, granted: RoomRecord) -> RoomRecord {
         var record: RoomRecord = granted
-        if let known = formerRosters[life.node] { record.roster?.merge(known) }
+        try? record.roster?.merge(removals: formerRemovals[life.node] ?? [])
         joiners.remove(life)
         return record
     }
