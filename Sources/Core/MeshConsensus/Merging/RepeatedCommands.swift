@@ -20,13 +20,16 @@ extension HandedBranch {
         }
         let loser: Lineage = self.history.filled(from: history)
         return log.entries.compactMap { entry in
-            guard let command = entry.command, !command.requiresPrimary else { return nil }
+            // An earlier merge has dealt with an entry that the loser contains.
+            guard let command = entry.command, !command.requiresPrimary,
+                !loser.covers(entry.position), !loser.mayHaveForgotten(entry.position.epoch)
+            else { return nil }
             let key: CommandKey = CommandKey(command)
             guard let (position, result) = theirs.removeValue(forKey: key) else {
                 let record: Origins.Record? = branch.origins.first { $0.origin == key.origin }
-                guard !branch.isComplete, record?.answer(key.sequence) == .expired,
-                    !loser.covers(entry.position), !loser.mayHaveForgotten(entry.position.epoch)
-                else { return nil }
+                guard !branch.isComplete, record?.answer(key.sequence) == .expired else {
+                    return nil
+                }
                 return .init(command: command, onWinner: entry.position, onLoser: nil, result: nil)
             }
             guard !history.covers(position), !history.mayHaveForgotten(position.epoch),
