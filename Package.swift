@@ -106,7 +106,7 @@ let package = Package(
         layer("Core/MeshSession", ["MeshConsensus", "MeshTimeline", "MeshWire"]),
         layer("Core/MeshContent", ["MeshWire"]),
         layer("Core/MeshPlayback", ["MeshTimeline", "MeshWire"]),
-        layer("Core/MeshMessaging", ["MeshTransport", "MeshConsensus", "MeshSession", "MeshWire"]),
+        layer("Core/MeshMessaging", ["MeshTransport", "MeshSession", "MeshWire"]),
         layer(
             "Core/MeshEngine",
             [

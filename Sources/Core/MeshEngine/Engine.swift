@@ -108,7 +108,13 @@ package struct Engine: ~Copyable {
             secrets: secrets.fork(),
             now: now
         )
-        messaging = Messaging(events: events, retention: configuration.retention)
+        messaging = Messaging(
+            events: events,
+            retention: MessagingRetention(
+                departedSenders: configuration.retention.departedSenders,
+                droppedParticipants: configuration.retention.droppedParticipants
+            )
+        )
         attachments = Attachments(seed: configuration.seed)
         playback = PlaybackDuties(generator: generator.stream("clock"))
         self.secrets = secrets.fork()

@@ -1,4 +1,3 @@
-import MeshConsensus
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -9,7 +8,7 @@ final class Context {
     /// The longest round-trip timeout to a peer; timers that wait for peers add it.
     var roundTrip: Duration = .zero
     let roster: Roster
-    let retention: RetentionLimits
+    let retention: MessagingRetention
     /// The log position of the room's state here, and of its last change.
     var applied: Position = .zero
     var lastChange: Position = .zero
@@ -27,7 +26,7 @@ final class Context {
     var unflushed: [Peer] = []
     var statistics: MessagingStatistics = MessagingStatistics()
 
-    init(events: any MessagingEventSink, retention: RetentionLimits = .standard) {
+    init(events: any MessagingEventSink, retention: MessagingRetention) {
         (self.events, self.retention) = (events, retention)
         roster = Roster(departureLimit: retention.departedSenders)
     }

@@ -1,4 +1,3 @@
-package import MeshConsensus
 package import MeshSession
 package import MeshTransport
 package import MeshWire
@@ -21,7 +20,7 @@ package final class Messaging {
     private var hasBacklog: Bool = false
     private var protocolDeadline: Instant?
 
-    package init(events: any MessagingEventSink, retention: RetentionLimits = .standard) {
+    package init(events: any MessagingEventSink, retention: MessagingRetention) {
         context = Context(events: events, retention: retention)
         inbox = Inbox(context)
         outbox = Outbox(context)

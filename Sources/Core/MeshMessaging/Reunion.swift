@@ -1,4 +1,3 @@
-import MeshConsensus
 import MeshSession
 import MeshWire
 
