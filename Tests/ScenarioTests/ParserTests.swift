@@ -25,8 +25,9 @@ import Testing
             line: "A invent",
             answer:
                 "expected a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, "
-                + "take, give, ack, send, state, found `invent`"
+                + "take, give, ack, send, state, delete, found `invent`"
         ),
+        Wrong(line: "A delete", answer: "expected a key, found the end of the line"),
         Wrong(line: "disk A full", answer: "A has no disk; name it after `disks` in the header"),
         Wrong(line: "icmp forge 101%", answer: "expected a share from 0% to 100%, found `101%`"),
         Wrong(line: "A put k", answer: "expected a value, found the end of the line"),
@@ -95,6 +96,22 @@ import Testing
         }
         #expect(error?.line == 3)
         #expect(error?.reason == wrong.answer)
+    }
+
+    @Test(
+        "a limit needs a known name, a number in its range and the engine layer",
+        arguments: [
+            ("layer engine  limits view 2", "did you mean `views`"),
+            ("layer engine  limits views 0", "`views` needs a number from 1 to 1024"),
+            ("layer engine  limits views 2 checkpoints", "expected a number"),
+            ("limits views 2", "`limits` requires `layer engine`"),
+        ]
+    )
+    func limits(line: String, answer: String) {
+        let error = #expect(throws: ScenarioSyntaxError.self) {
+            try Scenario(parsing: Self.head + line + "\nat 0ms A create -> ok\n")
+        }
+        #expect(error?.reason.contains(answer) == true, "\(String(describing: error))")
     }
 
     @Test("a text without nodes or a name is none")

@@ -18,7 +18,13 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
     private var started: Set<SessionID> = []
 
     override func makeProcess(_ life: Life, now: Instant) -> EngineProcess {
-        cluster.makeEngine(life, seed: scenario.seed, isOpen: true, now: now)
+        cluster.makeEngine(
+            life,
+            seed: scenario.seed,
+            isOpen: true,
+            retention: scenario.retention,
+            now: now
+        )
     }
 
     override func issue(
@@ -52,6 +58,14 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
                 .compareAndSet(key: key, expected: expectation, value: Array(value.utf8)),
                 session,
                 demands
+            )
+        case .delete(let key):
+            let (session, key) = try split(key)
+            command = submit(
+                request,
+                .delete(key: key, expected: .anything),
+                session,
+                Scenario.Demands()
             )
         case .read(let key, let isLocal):
             reads[request] = key
@@ -128,7 +142,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
 
     private func state(of index: Int) throws(ScenarioFailure) -> RecoveredState? {
         do {
-            return try cluster.storedState(of: index)
+            return try cluster.storedState(of: index, retention: scenario.retention)
         } catch {
             throw failure("\(error)")
         }

@@ -38,6 +38,8 @@ package struct Scenario: Sendable {
     var links: [LinkRule] = []
     /// The nodes that have disks.
     var disks: [Int] = []
+    /// How much the room remembers.
+    var retention: RetentionLimits = .standard
     /// Whether messages are forged, so that the newest are kept.
     var forges = false
     var body: [Statement] = []
@@ -86,6 +88,7 @@ extension Scenario {
         case put(key: String, value: String, Demands)
         case add(key: String, amount: Int64, Demands)
         case compareAndSet(key: String, expected: String, value: String, Demands)
+        case delete(key: String)
         case read(key: String, isLocal: Bool)
         case startSession(String, activity: String, slot: String, LeadMode, Demands)
         case joinSession(String)
@@ -221,6 +224,7 @@ extension Scenario.Verb {
                 value: value,
                 demands
             )
+        case .delete(let key): return .delete(key: numbered(key))
         case .read(let key, let isLocal): return .read(key: numbered(key), isLocal: isLocal)
         case .create, .join, .leave, .kick, .adoptPrimary, .startSession, .joinSession,
             .leaveSession,

@@ -64,7 +64,7 @@ extension ScenarioParser {
         if let verb = try sessionVerb(&words) { return verb }
         throw words.expected(
             "a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, take, give, "
-                + "ack, send, state"
+                + "ack, send, state, delete"
         )
     }
 
@@ -102,6 +102,7 @@ extension ScenarioParser {
             return .endSession(session, try demands(&words))
         }
         if words.take("take") { return .takeLead(try words.next("a session")) }
+        if words.take("delete") { return .delete(key: try words.next("a key")) }
         if words.take("ack") { return .acknowledgeConflict(key: try words.next("a key")) }
         if words.take("send") {
             let session: String = try words.next("a session")

@@ -29,6 +29,9 @@ struct ScenarioParser {
         guard !scenario.name.isEmpty else {
             throw ScenarioSyntaxError(line: 1, reason: "expected `scenario NAME` in the header")
         }
+        guard scenario.retention == .standard || scenario.layer == .engine else {
+            throw ScenarioSyntaxError(line: 1, reason: "`limits` requires `layer engine`")
+        }
         guard scenario.disks.isEmpty || scenario.layer == .engine else {
             throw ScenarioSyntaxError(line: 1, reason: "`disks` requires `layer engine`")
         }
@@ -106,7 +109,7 @@ struct ScenarioParser {
 
     private static let settings = [
         "scenario", "seed", "policy", "layer", "nodes", "down", "clone", "clock", "ability", "link",
-        "long", "disks",
+        "long", "disks", "limits",
     ]
 
     private mutating func readSettings(
@@ -158,6 +161,9 @@ struct ScenarioParser {
         case "disks":
             _ = try words.next("disks")
             scenario.disks += try nodes(&words)
+        case "limits":
+            _ = try words.next("limits")
+            try readLimits(&words)
         case "clone":
             _ = try words.next("clone")
             let clone = try node(&words)
@@ -180,6 +186,16 @@ struct ScenarioParser {
                 among: Self.settings
             )
         }
+    }
+
+    private mutating func readLimits(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) {
+        repeat {
+            let name: String = try words.name("limits", among: RetentionLimits.named.map(\.name))
+            let value: Int = try words.number("a number")
+            do { try scenario.retention.set(name, to: value) } catch {
+                throw ScenarioSyntaxError(line: words.line, reason: error.reason)
+            }
+        } while words.first.map({ !Self.settings.contains($0) }) == true
     }
 
     private mutating func readNodes(_ words: inout ScenarioWords) throws(ScenarioSyntaxError) {

@@ -63,7 +63,7 @@ struct ScenarioReferences {
             .compareAndSet(let key, _, _, let demands):
             try check(demands)
             try checkSession(ofKey: key, mayBeUnknown: mayFail)
-        case .read(let key, _), .acknowledgeConflict(let key):
+        case .read(let key, _), .delete(let key), .acknowledgeConflict(let key):
             try checkSession(ofKey: key, mayBeUnknown: mayFail)
         case .startSession(_, _, _, _, let demands): try check(demands)
         case .joinSession(let name), .leaveSession(let name), .endSession(let name, _),

@@ -13,7 +13,7 @@ package struct ScriptSyntaxError: Error, Hashable, Sendable, CustomStringConvert
 }
 
 /// What is wrong with one line of a script.
-struct Trouble: Error { var reason: String }
+package struct Trouble: Error { package var reason: String }
 
 // The text of a script: first what holds for the whole run, then one line for each thing that happens.
 //
