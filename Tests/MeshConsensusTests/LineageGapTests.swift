@@ -85,6 +85,30 @@ struct LineageGapTests {
         }
     }
 
+    @Test("a merged branch is contained to its end, even if its log is longer than the winner's")
+    func longerBranch() {
+        let branch = history(1...30, fork: 2, newest: 128)
+        var room = history(1...4, newest: 128)
+        var merged = Array(branch.views.dropFirst(2))
+        merged[merged.count - 1].until = branch.head
+        room.views.insert(contentsOf: merged, at: 3)
+        #expect(room.covers(position(30, proposer: 2)))
+        #expect(Fork(room, history(1...20, fork: 2, newest: 128)) == .at(position(20, proposer: 2)))
+    }
+
+    @Test("the view from which a merged branch set out stays as long as that branch's views")
+    func originOfMergedBranch() {
+        let laptop = history(1...25, fork: 20, newest: 8)
+        var room = history(1...30, newest: 128)
+        var merged = laptop.views.suffix(5)
+        for index in merged.indices { merged[index].isOwn = false }
+        room.views.insert(contentsOf: merged, at: 29)
+        room.views = room.views.trimmed(toNewest: 2, keeping: Absences())
+        #expect(room.views.map(\.epoch.counter) == [20, 25, 30])
+        let shared = SharedHistory(winner: room, loser: laptop, fork: Fork(room, laptop))
+        #expect(shared.precedesSharedView(position(3), on: .winner))
+    }
+
     @Test("a first view that is kept does not make a history complete")
     func firstView() {
         let room = history(1...500, newest: 4, absentSince: [2])

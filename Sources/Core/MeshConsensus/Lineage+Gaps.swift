@@ -16,7 +16,14 @@ extension [LineageView] {
     static var viewsPerAbsence: Int { 6 }
 
     /// Returns the newest `count` views and those around the start of each absence.
-    func trimmed(toNewest count: Int, keeping absences: Absences) -> [LineageView] {
+    ///
+    /// A merged branch may miss the merge and go on from its last view. With `keepsOrigins`, the view
+    /// from which such a branch set out stays too, because it shows what the branch has seen.
+    func trimmed(
+        toNewest count: Int,
+        keeping absences: Absences,
+        keepsOrigins: Bool = true
+    ) -> [LineageView] {
         guard self.count > count else { return self }
         var graph: [Epoch: [Epoch]] = [:]
         for view in self { graph[view.epoch] = view.parents }
@@ -25,8 +32,10 @@ extension [LineageView] {
             kept.formUnion(surroundings(of: since, graph: graph))
         }
         // A view's epoch is higher than its parents', so each parent is resolved before its children.
+        let ordered: [LineageView] = sorted { $0.epoch < $1.epoch }
+        if keepsOrigins { kept.formUnion(Self.origins(of: kept, in: ordered)) }
         var replacements: [Epoch: [Epoch]] = [:]
-        for view in sorted(by: { $0.epoch < $1.epoch }) where !kept.contains(view.epoch) {
+        for view in ordered where !kept.contains(view.epoch) {
             let gap: Epoch = Epoch(counter: view.epoch.counter, proposer: 0)
             replacements[view.epoch] = Self.resolve(view.parents + [gap], replacements, kept)
         }
@@ -36,6 +45,16 @@ extension [LineageView] {
             view.parents = Self.resolve(view.parents, replacements, kept)
             return view
         }
+    }
+
+    /// Returns the newest own ancestor of each of these views that came with a merge.
+    private static func origins(of epochs: Set<Epoch>, in ordered: [LineageView]) -> [Epoch] {
+        var nearest: [Epoch: Epoch] = [:]
+        for view in ordered {
+            nearest[view.epoch] =
+                view.isOwn ? view.epoch : view.parents.compactMap { nearest[$0] }.max()
+        }
+        return ordered.filter { epochs.contains($0.epoch) }.compactMap { nearest[$0.epoch] }
     }
 
     private func surroundings(of epoch: Epoch, graph: [Epoch: [Epoch]]) -> [Epoch] {

@@ -102,8 +102,10 @@ struct Lineage: Hashable, Sendable {
     }
 
     /// The last entry of a view that the history contains.
+    ///
+    /// A view that came with a merge keeps the indexes of its own branch, which can exceed `head`.
     func until(_ epoch: Epoch) -> UInt64? {
-        views.last { $0.epoch == epoch }.map { min($0.until, head) }
+        views.last { $0.epoch == epoch }.map { $0.until == .max ? head : $0.until }
     }
 
     /// Whether the history contains an entry.

@@ -113,10 +113,12 @@ struct Replica: Sendable {
         if let old, let place = lineage.lastIndex(where: { $0.epoch == old.epoch }) {
             lineage[place].until = entry.position.index - 1
         }
-        // The absences that this view ends still count, because a merge entry may follow it.
         lineage.append(LineageView(next, entry: entry))
-        lineage = lineage.trimmed(toNewest: limits.views, keeping: absences)
+        // The absences that this view ends still count, because a merge entry may follow it.
+        var counted: Absences = absences
         absences.update(from: old, to: next, limit: limits.absences)
+        counted.add(absences.records, unlessIn: nil, limit: limits.absences)
+        lineage = lineage.trimmed(toNewest: limits.views, keeping: counted)
         origins.trimAbsent(next, to: limits.absentOrigins)
         machine.install(next, departed: next.departed, at: entry.position)
     }
