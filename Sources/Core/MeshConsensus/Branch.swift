@@ -242,6 +242,7 @@ struct BranchMerger {
             fates.append(fate)
         }
         let buried = branch.buried.filter { !ours.isBuried($0) }
+        let shared = SharedHistory(winner: listed, loser: handed.history, fork: fork)
         let plan = ours.machine.plan(
             LosingBranch(
                 base: base,
@@ -249,8 +250,8 @@ struct BranchMerger {
                 members: branch.members.map(\.process),
                 buried: buried,
                 commands: planned.map(\.command),
-                repeated: handed.commands(repeatedIn: log, of: ours, history: history),
-                history: SharedHistory(winner: listed, loser: handed.history, fork: fork)
+                repeated: RepeatFinder(branch, history: shared).repeats(in: log, of: ours),
+                history: shared
             )
         )
         for ((place, _), outcome) in zip(planned, plan.outcomes) {
@@ -262,7 +263,7 @@ struct BranchMerger {
             fork: fork.position,
             head: branch.head,
             views: branch.views.filter {
-                !history.covers(Position(epoch: $0.epoch, index: min($0.until, branch.head.index)))
+                !history.covers(Position(epoch: $0.epoch, index: $0.until))
             },
             buried: buried,
             estranged: branch.estranged,
