@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshFaults
 import MeshTransport
 import MeshWire
 import Testing
@@ -65,6 +66,76 @@ struct InvitationRetryTests {
         world.run(.milliseconds(seed % 8 * 30))
         world.passes = { _, _ in true }
         #expect(try join(2, 5))
+    }
+
+    /// Joins, and resumes the room if the guest is told to; returns whether the guest got in.
+    private func join(
+        _ world: EngineWorld,
+        _ request: UInt64,
+        _ code: InviteCode,
+        stored: [RoomID]
+    )
+        -> Bool
+    {
+        func granted() -> RoomRecord? {
+            world.first(1) {
+                if case .invitedBack(request, let record) = $0 { record } else { nil }
+            }
+        }
+        func hasEnded() -> Bool {
+            world.joined(1, request)
+                || world.count(1) { if case .joinFailed(request, _) = $0 { true } else { false } }
+                    > 0
+        }
+        world.command(1, .join(request, .code(code, near: world.nodes[0].address), stored: stored))
+        #expect(world.run(for: .seconds(90)) { hasEnded() || granted() != nil })
+        if var record = granted() {
+            record.policy = world.nodes[0].engine.policy
+            world.command(1, .resumeRoom(request, record, state: nil))
+            #expect(world.run(for: .seconds(90), until: hasEnded))
+        }
+        return world.joined(1, request)
+    }
+
+    @Test(
+        "a join that fails on a bad link succeeds on a good one",
+        arguments: 1...400
+    )
+    func badLink(seed: Int) throws {
+        let world = EngineWorld(nodes: 2, seed: UInt64(seed))
+        world.hasMulticast = false
+        world.command(
+            0,
+            .createRoom(1, name: "den", policy: seed % 2 == 0 ? .available : .majority)
+        )
+        world.run(.milliseconds(100))
+        let room = try #require(world.nodes[0].engine.roster?.secret.room)
+        for round in 0..<3 {
+            let request = UInt64(10 + 10 * round)
+            world.command(0, .openInvite(request))
+            let code = try #require(world.code(of: request))
+            let stored = round == 2 ? [room] : []
+            if seed % 4 < 2 {
+                var conditions = LinkConditions()
+                conditions.loss = try #require(LossModel.bursts(mean: 0.3, burst: 6))
+                world.network.faults.setAll(conditions)
+            } else {
+                // The link fails in one or both directions, at each step of the join in turn.
+                let cut = world.sent.count + seed / 12
+                world.passes = { [unowned world] from, _ in
+                    world.sent.count <= cut || from == seed % 3
+                }
+            }
+            let isIn = join(world, request, code, stored: stored)
+            (world.loss, world.passes) = (0, { _, _ in true })
+            try #require(
+                isIn || join(world, request + 1, code, stored: stored),
+                "round \(round)"
+            )
+            world.run(.seconds(seed % 5 == 0 ? 0 : 5))
+            world.command(1, .leaveRoom(request + 2, isFinal: true))
+            try #require(world.run { world.nodes[1].engine.roster == nil })
+        }
     }
 
     @Test("another guest with the same code stays out")

@@ -247,11 +247,6 @@ extension Engine {
         guard !changes.isEmpty else { return }
         publish(changes, of: observer.seen, now: now)
         for change in changes {
-            switch change {
-            case .memberJoined(let guest), .memberBack(let guest):
-                endpoint.confirmGuest(guest.nodeID, now: now)
-            default: break
-            }
             upkeep.note(
                 change,
                 grace: configuration.grace,

@@ -87,6 +87,15 @@ extension Engine {
         membership = .searching(attempt)
     }
 
+    /// Ends a search, and any connection whose grant did not arrive.
+    ///
+    /// The next attempt is a new process, so that neither side tries to resume that connection.
+    mutating func abandon(_ attempt: JoinAttempt, now: Instant) {
+        for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
+        endpoint.closeAll(reason: .leaving, now: now)
+        (membership, wasInRoom) = (.none, true)
+    }
+
     /// Enters the room whose secret an inviter has granted.
     mutating func admitted(with secret: RoomSecret, by peer: NodeID, now: Instant) {
         guard case .searching(let attempt) = membership, let link = link(peer) else { return }

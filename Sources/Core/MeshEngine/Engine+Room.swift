@@ -82,8 +82,7 @@ extension Engine {
             (attempt.deadline, attempt.isExtended) = (now + configuration.joinTimeout, true)
             membership = .searching(attempt)
         case .searching(let attempt) where attempt.deadline <= now:
-            for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
-            membership = .none
+            abandon(attempt, now: now)
             events.append(.joinFailed(attempt.request, attempt.finalFailure))
             events.append(.roomPhase(.none))
         case .entering(let request, let record, let deadline) where deadline <= now:
@@ -102,7 +101,7 @@ extension Engine {
             if consensus?.role == .joining { foundAgain(record, now: now) }
             if consensus?.role == .suspended {
                 // A majority must say first what the room had decided; the node waits in it for them.
-                return waitAsMember(record, request: request)
+                return waitAsMember(record, request: request, now: now)
             }
             membership = .entering(request, record, deadline: now + configuration.admissionTimeout)
         case .none, .searching, .entering, .resuming, .member, .leaving:
@@ -111,8 +110,9 @@ extension Engine {
     }
 
     /// Ends the wait of a node that is in the room, but lacks a quorum or a working disk.
-    mutating func waitAsMember(_ record: RoomRecord, request: RequestID) {
+    mutating func waitAsMember(_ record: RoomRecord, request: RequestID, now: Instant) {
         membership = .member(record)
+        announceArrival(now: now)
         events.append(contentsOf: [.roomPhase(.joined), .joined(request)])
         events.append(.roomRecord(completed(record)))
     }
@@ -208,6 +208,7 @@ extension Engine {
             events.append(.roomPhase(.joined))
             events.append(.joined(request))
             events.append(.roomRecord(completed(record)))
+            announceArrival(now: now)
             showProfile(for: nil, now: now)
             upkeep.linksChanged(peers: links.count, now: now)
             discovery.hurry(now: now)
@@ -251,9 +252,8 @@ extension Engine {
         case .none:
             events.append(.left(request))
         case .searching(let attempt):
-            for dial in attempt.dials { endpoint.cancelDial(dial, now: now) }
+            abandon(attempt, now: now)
             events.append(.joinFailed(attempt.request, .notFound))
-            membership = .none
             events.append(.left(request))
             events.append(.roomPhase(.none))
         case .leaving(let former, let record):

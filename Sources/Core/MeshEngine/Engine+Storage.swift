@@ -34,7 +34,7 @@ extension Engine {
         switch membership {
         case .entering(let request, let record, _) where !isStored,
             .resuming(let request, let record, _) where !isStored:
-            waitAsMember(record, request: request)
+            waitAsMember(record, request: request, now: now)
         default: break
         }
     }

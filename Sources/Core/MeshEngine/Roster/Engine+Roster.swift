@@ -38,6 +38,13 @@ extension Engine {
         recordAddresses()
     }
 
+    /// Releases the invitation that is reserved for this node.
+    ///
+    /// An inviter cannot tell that from its view, which may list a guest that has given up.
+    mutating func announceArrival(now: Instant) {
+        RosterExchange.send([RosterExchange.arrivalType], to: peers, endpoint: &endpoint, now: now)
+    }
+
     /// Takes this node off the roster, as the first step of leaving for good.
     mutating func resign(now: Instant) {
         guard var next = roster, let departure = next.resign(identity) else { return }
@@ -66,6 +73,7 @@ extension Engine {
 
     mutating func receiveRoster(_ bytes: [UInt8], from peer: NodeID, now: Instant) {
         guard let link = link(peer) else { return }
+        if bytes == [RosterExchange.arrivalType] { return endpoint.confirmGuest(peer, now: now) }
         if bytes == [RosterExchange.dismissalType] {
             guard membership.record != nil else { return }
             dismissedBy = peer
@@ -170,6 +178,9 @@ extension Engine {
             isOpen: next.isOpen,
             now: now
         )
+        for node in next.departed.subtracting(former?.departed ?? []).sorted() {
+            endpoint.confirmGuest(node, now: now)
+        }
         upkeep.linksChanged(peers: links.count, now: now)
         if former == nil { discovery.setRoom(next.firstSecret, now: now) }
         guard

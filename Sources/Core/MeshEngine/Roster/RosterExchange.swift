@@ -10,6 +10,8 @@ struct RosterExchange {
     static let updateType: UInt8 = 0xf0
     /// The only byte of a request that the receiver leave the room for good.
     static let dismissalType: UInt8 = 0xf1
+    /// The only byte of a notice that the sender is in the room, and needs its invitation no more.
+    static let arrivalType: UInt8 = 0xf2
     private static let repairSpacing: Duration = .milliseconds(500)
 
     /// The removals that each peer is known to have applied.
