@@ -51,8 +51,6 @@ package enum SessionLimits {
     package static let stateBytes = 8_000_000
     /// Bytes that a stored value costs beside its key and content.
     package static let valueOverheadBytes = 48
-    /// Entries of the log whose events are kept for observers.
-    package static let recentEntries = RetentionLimits.standard.recentEntries
     /// Bytes that these events keep alive.
     package static let recentBytes = 4 << 20
 }
