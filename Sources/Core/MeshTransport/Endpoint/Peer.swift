@@ -122,6 +122,16 @@ final class Peer {
         unconfirmed.append(keys)
     }
 
+    /// Drops the handshakes that other processes finished before `time`, when that of `keys` still ran.
+    ///
+    /// Those processes have ended, but a late confirmation from one would replace its successor.
+    func forgetPredecessors(of keys: PairKeys, before time: Instant, now: Instant) {
+        for old in unconfirmed where old.incarnation != keys.incarnation && old.established <= time
+        {
+            forget(old, now: now)
+        }
+    }
+
     /// Takes keys off the unconfirmed list, and drops the answers before them.
     func confirm(_ keys: PairKeys, now: Instant) {
         for older in unconfirmed.prefix(while: { $0 !== keys }) where keys.role == .responder {

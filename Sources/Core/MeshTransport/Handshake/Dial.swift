@@ -52,6 +52,8 @@ final class Dial {
     var attempt: Attempt?
     /// The keys behind HS3.
     var traffic: KeyBox?
+    /// When HS3 was first sent; an AUTH shows that its process ran after that.
+    var thirdSent: Instant = .zero
     /// What the responder's AUTH must fit.
     var proof: Authentication.Proof?
     /// The message sent last, sent again until something answers.

@@ -331,7 +331,7 @@ final class Dialer {
                 spendTry(code)
             }
             let third: [UInt8] = answer.third
-            dial.proof = answer.proof
+            (dial.proof, dial.thirdSent) = (answer.proof, now)
             dial.traffic = KeyBox(answer.takeKeys())
             (dial.phase, dial.path, dial.isLimited) = (.third, source, false)
             send(third, of: dial, now: now)
@@ -420,6 +420,7 @@ final class Dialer {
         keys.peerProof = Array(proven.content[1...Authentication.byteCount])
         keys.dial = dial.isAsked ? dial.id : nil
         if peer.renewal == dial.id { peer.renewal = nil }
+        peer.forgetPredecessors(of: keys, before: dial.thirdSent, now: now)
         peers.install(keys, in: peer, now: now)
         peer.lastHeard = now
         peers.deliver(
