@@ -103,6 +103,20 @@ struct LongRunningRoomTests {
         )
     }
 
+    @Test("members that have all lost their databases do not vouch for each other")
+    func lostDatabases() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell("huddle values set topic tea; huddle values export backup.json")
+        for index in 0...1 { try room[index].shell("huddle down") }
+        for index in 0...1 { try room[index].shell("rm state/huddle/rooms/*.db*; \(Self.up)") }
+        try room[0].shell(
+            """
+            until huddle peers | grep -q 'bob.* ms'; do [ $SECONDS -lt 60 ]; sleep 0.1; done
+            code=0; huddle values export backup.json || code=$?; [ $code = 1 ]; grep tea backup.json
+            """
+        )
+    }
+
     @Test("an import starts the session that it names")
     func sessionImport() throws {
         let room = try Household(["ada"])

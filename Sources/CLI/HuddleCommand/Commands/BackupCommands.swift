@@ -87,12 +87,16 @@ enum BackupCommands {
         let isNewer: Bool =
             Double(status.databaseCreated ?? .min) / 1000 > written?.timeIntervalSince1970
             ?? .infinity
-        guard isAlone, new.values.isEmpty || isDamaged || isNewer else { return }
+        // The members that are online may have lost their state too, or never have had it.
+        let isSuspect: Bool = new.values.isEmpty ? isAlone || isDamaged : isAlone && isDamaged
+        guard isNewer || isSuspect else { return }
         throw Failure(
             "file",
-            "\(path.printable) was not replaced: it has \(counted(lost)) that this node lacks, and no "
-                + "other member is online to confirm that",
-            hint: "restore with 'huddle values import', or export to a new file"
+            "\(path.printable) was not replaced: it has \(counted(lost)) that this node lacks, and may "
+                + "have lost",
+            hint:
+                "bring the other members online, or export to a new file; if no member has the values "
+                + "any more, restore them with 'huddle values import'"
         )
     }
 
