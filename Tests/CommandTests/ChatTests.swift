@@ -27,6 +27,29 @@ struct ChatTests {
         #expect(output.contains("this command fell behind"))
     }
 
+    @Test("does not blame the reader for a node that dies while it still accepts connections")
+    func dyingNode() throws {
+        let home: Home = try Home()
+        defer { home.remove() }
+        let output: String = try home.shell(
+            """
+            mkdir -m 700 dying; mkfifo ready
+            python3 - <<'PYTHON' &
+            import socket
+            listener = socket.socket(socket.AF_UNIX)
+            listener.bind("dying/node.sock")
+            listener.listen()
+            open("ready", "w").close()
+            for _ in range(2):
+                listener.accept()[0].close()
+            PYTHON
+            cat ready; code=0; huddle chat --socket "$PWD/dying/node.sock" 2>&1 </dev/null || code=$?
+            [ $code = 4 ]; wait
+            """
+        )
+        #expect(output.contains("the node may have stopped"))
+    }
+
     @Test(
         "fails for a member that is away, but not for a program without a chat",
         arguments: [true, false]

@@ -174,9 +174,22 @@ package final class ControlClient {
         return line
     }
 
-    /// The error for a closed connection; a node that still listens has dropped a slow reader.
+    /// Whether the same process answers a new connection; one that is being killed may still accept it.
+    private var isStillRunning: Bool {
+        guard let other = try? UnixClient(path: path), other.process == process else {
+            return false
+        }
+        do {
+            try other.send(line: #"{"op":"status"}"#.utf8)
+            return try other.receiveLine(timeout: .seconds(1)) != nil
+        } catch {
+            return error.isTimeout
+        }
+    }
+
+    /// The error for a closed connection; a node that still runs has dropped a slow reader.
     private var closed: ControlFailure {
-        guard (try? UnixClient(path: path))?.process == process else {
+        guard isStillRunning else {
             return ControlFailure(
                 "closed",
                 "the node closed the connection",
