@@ -39,6 +39,22 @@ struct InvitationTests {
         }
     }
 
+    @Test("an invitation that a failed join has used is listed, and can be revoked")
+    func reserved() throws {
+        try withHomes { host, guest in
+            let code = try #require(try host.run("invite", "--json").json["code"] as? String)
+            // The handshake fits this size, but the room's secret and roster do not.
+            #expect(try host.run("fault", "set", "mtu 300B").code == 0)
+            _ = try guest.up("--no-room")
+            #expect(try guest.run("join", code).code != 0)
+            #expect(
+                try host.run("invite", "--list").output.contains(try Regex("\(code) +retry only"))
+            )
+            #expect(try host.run("invite", "--revoke", code).code == 0)
+            #expect(try host.run("invite", "--list").output == "no open invitations\n")
+        }
+    }
+
     @Test(
         "--join-file joins once, and can be repeated while the node runs and after it has stopped"
     )

@@ -138,6 +138,15 @@ struct InvitationRetryTests {
         }
     }
 
+    @Test("the inviter sees the reservation, and can revoke it")
+    func revoked() throws {
+        let (world, code) = try failedJoin()
+        #expect(world.nodes[0].engine.reservedInvites.map(\.code.slot) == [code.slot])
+        world.command(0, .closeInvites(slot: code.slot))
+        world.command(1, .join(7, .code(code, near: nil)))
+        #expect(!world.run(for: .seconds(40)) { world.joined(1, 7) })
+    }
+
     @Test("another guest with the same code stays out")
     func otherGuest() throws {
         let (world, code) = try failedJoin()

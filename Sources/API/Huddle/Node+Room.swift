@@ -155,6 +155,8 @@ extension Node {
 
     package var invites: [Invite] { driver.engine.invites.map(describe) }
 
+    package var reservedInvites: [Invite] { driver.engine.reservedInvites.map(describe) }
+
     package func closeInvites(slot: Int? = nil) {
         handle(.closeInvites(slot: slot.map { UInt8(clamping: $0) }))
     }

@@ -88,10 +88,11 @@ public struct Room: Sendable {
         get async { await node.read(in: membership) { $0.invites } ?? [] }
     }
 
-    /// Closes one invitation, if it is still open.
+    /// Closes one invitation, also for a guest whose join with it has failed.
     public func close(_ invite: Invite) async {
         await node.read(in: membership) { node -> Void in
-            guard node.invites.contains(where: { $0.code == invite.code }) else { return }
+            let valid: [Invite] = node.invites + node.reservedInvites
+            guard valid.contains(where: { $0.code == invite.code }) else { return }
             node.closeInvites(slot: invite.slot)
         }
     }

@@ -85,6 +85,9 @@ extension Engine {
     /// The open invitations, oldest first.
     package var invites: [OpenInvite] { endpoint.inviteDetails }
 
+    /// The invitations that are used up, but still admit a guest that has not arrived.
+    package var reservedInvites: [OpenInvite] { endpoint.reservedInvites }
+
     /// The members that the transport relays, or else consensus does.
     private var relays: [RelayStatus] {
         let ofTransport: [RelayStatus] = links.compactMap { link in

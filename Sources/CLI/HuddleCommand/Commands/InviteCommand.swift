@@ -75,7 +75,7 @@ enum InviteCommand {
 
     /// Finds an invitation by its number, code or link.
     private static func slot(of text: String, among list: InviteList) throws(Failure) -> Int {
-        let found: InviteInfo? = list.invites.first {
+        let found: InviteInfo? = (list.invites + (list.reserved ?? [])).first {
             $0.slot == Int(text) || $0.code == InviteCode(text)?.text
                 || $0.link.prefix(57) == text.prefix(57)
         }
@@ -97,13 +97,12 @@ enum InviteCommand {
     }
 
     private static func table(_ list: InviteList) -> String {
-        guard !list.invites.isEmpty else { return "no open invitations" }
+        let invites: [InviteInfo] = list.invites + (list.reserved ?? [])
+        guard !invites.isEmpty else { return "no open invitations" }
         var grid: Grid = Grid(["number", "code", "uses left", "expires in"])
-        for invite in list.invites {
-            grid.add([
-                "\(invite.slot)", invite.code.printable, "\(invite.usesLeft ?? 1)",
-                timeLeft(invite),
-            ])
+        for invite in invites {
+            let uses: String = invite.usesLeft == 0 ? "retry only" : "\(invite.usesLeft ?? 1)"
+            grid.add(["\(invite.slot)", invite.code.printable, uses, timeLeft(invite)])
         }
         return grid.text
     }

@@ -27,7 +27,11 @@ package struct KeyChange: Codable, Sendable {
 package struct SessionList: Codable, Sendable { package let sessions: [SessionInfo] }
 package struct ValueList: Codable, Sendable { package let values: [ValueInfo] }
 package struct NoticeList: Codable, Sendable { package let notices: [NoticeInfo] }
-package struct InviteList: Codable, Sendable { package let invites: [InviteInfo] }
+package struct InviteList: Codable, Sendable {
+    package let invites: [InviteInfo]
+    /// Those that are used up, but still admit a guest that has not arrived.
+    package var reserved: [InviteInfo]?
+}
 
 /// The response to `room.adopt`, once this side of the room is the primary one.
 package struct Adoption: Codable, Sendable {

@@ -25,7 +25,11 @@ actor InviteService: LoopActor {
         return describe(invite)
     }
 
-    func list() async -> InviteList { InviteList(invites: await node.invites.map(describe)) }
+    func list() async -> InviteList {
+        let open: [InviteInfo] = await node.invites.map(describe)
+        let reserved: [InviteInfo] = await node.reservedInvites.map(describe)
+        return InviteList(invites: open, reserved: reserved.isEmpty ? nil : reserved)
+    }
 
     func noteUse(of slot: Int, by guest: NodeID) async {
         ledger.noteUsed(slot)

@@ -247,6 +247,11 @@ package struct Endpoint: ~Copyable {
         responder.invitations.open.filter { !$0.isUsedUp }.map(\.summary)
     }
 
+    /// The invitations that are used up, but still admit a guest that has not arrived.
+    package var reservedInvites: [OpenInvite] {
+        responder.invitations.open.filter(\.isUsedUp).map(\.summary)
+    }
+
     /// Ends a guest's right to use its invitation again, because it has arrived.
     package mutating func confirmGuest(_ guest: NodeID, now: Instant) {
         responder.updateInvitations(now: now) { $0.confirm(guest) }
