@@ -411,7 +411,7 @@ let commandTable: [CommandSpecification] = [
                 + "writes those of such a file in one step: all or none. '-' is standard input.",
             "'conflicts' lists values that both sides of a partition changed: the version "
                 + "that was kept, the one that was discarded, and their authors. 'conflicts ack "
-                + "[KEY]' dismisses a conflict for all members without changing the value.",
+                + "KEY' dismisses a conflict for all members without changing the value.",
         ],
         examples: [
             "huddle values set colour red",

@@ -57,8 +57,9 @@ enum JoinCommand {
         _ invocation: Invocation
     ) throws(Failure) -> Int32 {
         try invocation.show(reply) { (answer: EnteredRoom) in
-            "\(Style.green("✓")) \(verb) room \(Style.bold(answer.room.printable)) with "
-                + (answer.members ?? []).joined(separator: ", ").printable
+            let names: String = (answer.members ?? []).joined(separator: ", ").printable
+            return "\(Style.green("✓")) \(verb) room \(Style.bold(answer.room.printable))"
+                + (names.isEmpty ? "; not yet merged with the other members" : " with \(names)")
         }
         warn(storeFailure: try reply.decode(EnteredRoom.self).storeFailure)
         return ExitCode.success
