@@ -41,6 +41,19 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         #expect(report.failure?.observations == 0)
     }
 
+    @Test("a node that is not yet back in its room has neither a value nor none")
+    func restartedNode() throws {
+        let text = """
+            scenario t
+            seed 1  layer engine  nodes A B  disks A,B  link * delay 2ms
+            at 0ms A create -> ok; at 50ms B join via A -> ok
+            at 1s A start s -> ok; A join s -> ok; A put s/k old -> ok
+            at 2s crash B; restart B; B join
+            expect B value s/k none within 5s
+            """
+        #expect(try Scenario(parsing: text).run().failure?.line == 6)
+    }
+
     @Test("a limit that passes while an earlier expectation waits still counts")
     func overlappingLimits() throws {
         let failover = "crash A; expect B,C view members B,C within 2s\n"

@@ -13,6 +13,8 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
     private var participations: [Int: [SessionID: [ParticipantID]]] = [:]
     /// What each node's disk keeps of the room.
     private var records: [Int: RoomRecord] = [:]
+    /// The last index of the log that each process found on its disk.
+    private var storedHeads: [ProcessID: UInt64] = [:]
     /// The session of each `start` command, and the sessions that have existed.
     private var starts: [UInt64: SessionID] = [:]
     private var started: Set<SessionID> = []
@@ -87,6 +89,9 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         default: command = try sessionCommand(verb, request)
         }
         try take(world.perform(command, on: index))
+        if case .join = verb, let process = world.nodes[index].process {
+            storedHeads[process.process] = process.status.head?.index
+        }
     }
 
     private func sessionCommand(
@@ -288,7 +293,14 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
 
     override func hasSubject(of fact: Scenario.Fact, in process: EngineProcess) -> Bool {
         guard let room = process.room else { return false }
+        // A restarted node applies the last entries on its disk only when it learns that they are committed.
+        let isRecovering: Bool =
+            process.applied.index
+            < min(storedHeads[process.process] ?? 0, process.status.head?.index ?? 0)
         switch fact {
+        case .value where isRecovering, .session where isRecovering,
+            .noConflicts where isRecovering:
+            return false
         case .value(let key, _), .conflict(let key, _, _):
             // A key without a session does not pass the parser.
             guard let (session, _) = try? split(key) else { return false }

@@ -63,7 +63,8 @@ struct ScenarioReferences {
             .compareAndSet(let key, _, _, let demands):
             try check(demands)
             try checkSession(ofKey: key, mayBeUnknown: mayFail)
-        case .read(let key, _), .delete(let key), .acknowledgeConflict(let key):
+        case .delete(let key): try check(key: key, values: [], isBan: false)
+        case .read(let key, _), .acknowledgeConflict(let key):
             try checkSession(ofKey: key, mayBeUnknown: mayFail)
         case .startSession(_, _, _, _, let demands): try check(demands)
         case .joinSession(let name), .leaveSession(let name), .endSession(let name, _),
