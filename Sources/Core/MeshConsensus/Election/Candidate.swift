@@ -155,9 +155,7 @@ struct Candidate: Sendable {
         let pause: Duration
         if !isVeto {
             guard tries < Self.tryLimit else { return .abandon }
-            pause =
-                (context.configuration.stagger + context.peers.largestSlack / 2)
-                * (context.rank + 1) + context.random.duration(in: .zero...Timeout.rejectionJitter)
+            pause = Self.pauseAfterRejection(&context)
         } else if proposal.force == .primary, tries < Self.tryLimit {
             // The member may not have noticed that its leader is gone, and nobody repeats an adoption.
             pause = Timeout.vetoedAdoption
@@ -288,6 +286,16 @@ struct Candidate: Sendable {
     private mutating func retry(without tags: [UInt64]) -> Step {
         proposal.removeMembers { tags.contains($0.tag) && $0.tag != epoch.proposer }
         return tries < Self.tryLimit ? .prepare : .abandon
+    }
+
+    /// Returns how long to leave the field to rivals of a higher rank.
+    ///
+    /// A leader has none while its followers hear it, and takes no writes meanwhile, so its rank does not count.
+    private static func pauseAfterRejection(_ context: inout Context) -> Duration {
+        let rank: Int = context.isLeading ? 0 : context.rank
+        return context.configuration.stagger * (rank + 1)
+            + context.peers.largestSlack / 2 * (min(rank, Timeout.slackRanks) + 1)
+            + context.random.duration(in: .zero...Timeout.rejectionJitter)
     }
 
     private mutating func enter(_ next: Phase, now: Instant) {

@@ -40,7 +40,8 @@ struct QuorumWatch: Sendable {
         case .joining, .left: return .distantFuture
         case .suspended:
             // On long links, a view that is being formed gets its time first.
-            let slack: Duration = context.peers.largestSlack * (6 + min(context.rank, 6))
+            let rank: Int = min(context.rank, Timeout.slackRanks)
+            let slack: Duration = context.peers.largestSlack * (6 + rank)
             return max(survivorAt ?? .distantFuture, max(promisedAt, context.log.viewSince) + slack)
         }
     }

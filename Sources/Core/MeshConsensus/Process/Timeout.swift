@@ -77,6 +77,8 @@ struct Timeout: Sendable {
     // MARK: Election
 
     static let longestStagger: Duration = .milliseconds(60)
+    /// The ranks that each add slack to a pause; with all 64, one slow link would make it minutes long.
+    static let slackRanks: Int = 6
     static let electionResend: Timeout = Timeout(12, over: 8)
     /// How long a pre-vote, a promise and the promise of a non-member are awaited from a silent peer.
     static let prevote: Duration = .milliseconds(80)
