@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 14.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 15.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "0a0536aecc1b7a54ae53830b4e926fa7")
-        #expect(fingerprint(run.second) == "76a45b16f092e64266e317593089292b")
-        #expect(fingerprint(run.third) == "af9e242fcffb10b1f3738a10c60d6048")
+        #expect(fingerprint(run.first) == "b3bae32f94099817ce7be8fd563c0589")
+        #expect(fingerprint(run.second) == "bc6498a7075b43dcc7e68574bfca8212")
+        #expect(fingerprint(run.third) == "9241a6936fd9017444ce7ad5bc15389d")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "690d8ba54820cb861d0824fee2526d41")
+        #expect(fingerprint(data) == "dd9d655816160864ed0ce9ac4555ff66")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "209b05dcc699ea2be92c2683d32be358")
+        #expect(fingerprint(hello) == "920aebd5122bde8452158df986d6d79e")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "59ec4bdc8004bda992518e29a76808ed")
+        #expect(fingerprint(retry) == "6b8f0180eee4cfc85204221edf83b2d5")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "a1a318d2f98dda8326c9e4da82827628")
-        #expect(fingerprint(run.second) == "02f93a4d138bb892c43d466294ab0d99")
-        #expect(fingerprint(run.third) == "9bfd943cf5f00b43dda022c01d7f5ef4")
+        #expect(fingerprint(run.first) == "4bff0c7421cf55b7432727a016ad7ea5")
+        #expect(fingerprint(run.second) == "500d10b30b7b8f0095e635a79063010e")
+        #expect(fingerprint(run.third) == "3bd7d1d263cd03e94861a398004b367f")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "84f95619bb42c5d78231484c590dfd7f")
+        #expect(fingerprint(data) == "5554be89c381b7d4f1c96af53cc76654")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "ff439c0f14e0e1457024dc23099d898d")
+        #expect(fingerprint(member) == "faa56c14d2c1f1c179538cd0033cecec")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "6efcb8b3d4b2309492bb7c69ae24c785")
+        #expect(fingerprint(joining) == "7071dab4e35e35227951bd4ec3e1367b")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -56,6 +56,9 @@ import Testing
             .removeAttachment(JournalTests.entry(7).id),
             .addAttachments([JournalTests.entry(8), JournalTests.entry(9, metadata: 20)]),
             .removeAttachments([JournalTests.entry(8).id, JournalTests.entry(9).id]),
+            .putEphemeral(key: "k", expected: .version(position), value: [1]),
+            .removeEphemeral(owner: participant, key: "k"), .requestLock(name: "k", number: .max),
+            .releaseLock(number: 7), .expireLocks(absentSince: position),
             .acknowledgeConflict(.value, key: "k"), .acknowledgeConflict(.ending, key: ""),
         ] + playback.map { .playback(PlaybackTests.operation($0, at: 5)) }
 
@@ -134,8 +137,8 @@ import Testing
     @Test("the numbers of the commands are those of the table — 30-consensus §12") func numbers() {
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
-            numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x26)
-                + [0x28, 0x2a, 0x30, 0x31, 0x32, 0x33, 0x38, 0x40]
+            numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x2d)
+                + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))
     }
@@ -143,7 +146,7 @@ import Testing
     @Test(
         "numbers of commands not built yet are unknown, not malformed",
         arguments: [
-            0x00, 0x02, 0x03, 0x27, 0x29, 0x34, 0x39, 0xffff,
+            0x00, 0x02, 0x03, 0x2e, 0x34, 0x39, 0xffff,
         ] as [UInt16]
     )
     func reserved(type: UInt16) {

@@ -109,6 +109,16 @@ import Testing
             .accepted,
             .accepted
         ),
+        row(.putEphemeral(key: "k", expected: .absent, value: []), .refused(.notJoined), .accepted, .accepted),
+        row(
+            .removeEphemeral(owner: .zero, key: ""),
+            .refused(.noSuchParticipant(.zero)),
+            .refused(.noSuchParticipant(.zero)),
+            .refused(.noSuchParticipant(.zero))
+        ),
+        row(.requestLock(name: "k", number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
+        row(.releaseLock(number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
+        row(.expireLocks(absentSince: .zero), noSession: .refused(.notLeader), .refused(.notLeader), .refused(.notLeader), .accepted),
         row(.playback(PlaybackTests.film), .refused(.notJoined), .accepted, .accepted),
         row(
             .acknowledgeConflict(.value, key: "k"),

@@ -165,6 +165,6 @@ extension Value {
     /// `nil` for counters and sets, which have no bytes of their own.
     init?(_ stored: StoredValue) {
         guard case .bytes(let bytes) = stored.content else { return nil }
-        self.init(bytes: bytes, revision: Revision(stored.version))
+        self.init(bytes: bytes, revision: Revision(stored.version), isEphemeral: stored.isEphemeral)
     }
 }

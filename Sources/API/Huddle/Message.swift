@@ -35,6 +35,26 @@ public struct Message: Hashable, Sendable {
         key = batch.key
         payload = batch.payload(at: index)
     }
+
+    /// Returns a publication's messages as a reader on the sender's own node gets them.
+    package static func local(
+        _ publication: Publication,
+        from participant: Participant
+    ) -> [Message] {
+        let channel: Channel = Channel(publication.channel, lane: publication.mode.lane)
+        let flow: Flow = Flow(
+            source: participant.participantID,
+            channel: channel,
+            priority: .normal
+        )
+        let sender: Sender = Sender(participant, flow: flow)
+        return publication.payloads.map { Message($0, key: publication.key, from: sender) }
+    }
+
+    private init(_ payload: [UInt8], key: UInt64, from sender: Sender) {
+        (origin, from, mode) = (sender, sender.id, sender.mode)
+        (self.key, self.payload) = (key, payload)
+    }
 }
 
 /// A participant and one of its channels, shared by their messages.
@@ -118,6 +138,8 @@ public struct Value: Hashable, Sendable {
     public let bytes: [UInt8]
     /// What compare-and-set compares.
     public let revision: Revision
+    /// Whether it ends with its ``Values/Owner``.
+    public let isEphemeral: Bool
 
     /// The bytes as text; `nil` if they are no UTF-8.
     public var text: String? { String(validating: bytes, as: UTF8.self) }

@@ -62,6 +62,7 @@ extension Node {
                 for hub in registry.hubs { submitOwedCommand(of: hub) }
             }
         case .room(let event): hear(event)
+        case .lock(let request, let event): hear(event, of: request)
         case .clock(let map): observers.sharedClock = map
         case .inviteUsed(let node, let slot):
             tell(.inviteUsed(slot: Int(slot), by: node))

@@ -105,7 +105,7 @@ public struct Values: Sendable {
     }
 
     /// The present values as changes, followed without a gap by the changes from now on.
-    package func replay() async -> MailboxSequence<ValueChange> {
+    public func replay() async -> MailboxSequence<ValueChange> {
         await node.withHub(of: session) { [session] hub, node in
             let present: [ValueChange] = (node.state(of: session)?.values.entries ?? [])
                 .compactMap { entry in

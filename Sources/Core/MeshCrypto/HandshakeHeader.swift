@@ -13,7 +13,7 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
     case probe = 0x22
 
     /// The version this code speaks.
-    package static let version: UInt8 = 14
+    package static let version: UInt8 = 15
 
     /// The type and protocol version of a handshake or discovery packet.
     ///

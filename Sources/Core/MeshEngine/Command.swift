@@ -52,6 +52,7 @@ package enum Command: Sendable {
     indirect case setProfile(RequestID, MemberProfile)
     /// Wait until the local state is as fresh as `level` says. Answered by `readReady`.
     case read(RequestID, ReadLevel)
+    indirect case lease(LeaseCommand)
     case messaging(MessagingCommand)
     indirect case attachment(AttachmentCommand)
     /// Sends raw bytes on the attachment channel, so that a simulation can load a link.

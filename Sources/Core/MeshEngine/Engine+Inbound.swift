@@ -175,6 +175,7 @@ extension Engine {
             guard let request = operations.answered(ticket) else { return }
             complete(request, isLeavingAlone ? .failure(.notJoined) : committed(result), now: now)
         case .readReady(let ticket, let position):
+            leases.renewal.confirm(ticket, now: now)
             guard let request = operations.answered(ticket) else { return }
             events.append(.readReady(request, .success(position)))
         case .readRefused(let ticket, let error):
@@ -214,6 +215,7 @@ extension Engine {
         _ result: Result<Committed, SubmitFailure>,
         now: Instant
     ) {
+        leases.values.complete(request, result: try? result.get().result)
         guard !messaging.complete(request, result: try? result.get().result, now: now) else {
             return
         }
@@ -247,6 +249,7 @@ extension Engine {
         guard !changes.isEmpty else { return }
         publish(changes, of: observer.seen, now: now)
         for change in changes {
+            leases.values.note(change)
             upkeep.note(
                 change,
                 grace: configuration.grace,

@@ -66,6 +66,7 @@ extension Engine {
                 return
             }
             operations.reading(ticket, request: request)
+        case .lease(let command): perform(lease: command, now: now)
         case .messaging(let command): messaging.handle(command, endpoint: &endpoint, now: now)
         case .attachment(let command): attachments.handle(command, now: now)
         case .backgroundLoad(let bytes, let peer):

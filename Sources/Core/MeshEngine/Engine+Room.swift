@@ -328,6 +328,7 @@ extension Engine {
         observer = RoomObserver(seen: .empty)
         membership = .none
         upkeep = Upkeep()
+        forgetLeases()
         playback.isClockRequested = false
         publish([], of: nil, now: now)
         reviewPlayback(now: now)

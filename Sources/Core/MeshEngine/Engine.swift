@@ -60,6 +60,7 @@ package struct Engine: ~Copyable {
     /// Whether this life was in a room: that takes nobody back who left it.
     var wasInRoom = false
     var upkeep = Upkeep()
+    var leases: Leases = Leases()
     private var prober: LinkProber = LinkProber()
     var playback: PlaybackDuties
     /// What the application knows of the room.
@@ -189,6 +190,7 @@ package struct Engine: ~Copyable {
         }
         deadline = earliest(deadline, earliest(membership.deadline, dismissal?.deadline))
         deadline = earliest(deadline, earliest(upkeep.deadline, prober.deadline))
+        deadline = earliest(deadline, leases.deadline)
         return earliest(deadline, earliest(playback.deadline, directory.deadline))
     }
 
@@ -198,6 +200,7 @@ package struct Engine: ~Copyable {
         advanceMembership(to: now)
         advanceDismissal(now: now)
         advanceUpkeep(to: now)
+        if leases.deadline ?? .distantFuture <= now { reviewLeases(now: now) }
         advancePlayback(to: now)
         dialContacts(now: now)
         if let peer = directory.advance(links: links, endpoint: &endpoint, now: now) {
@@ -276,6 +279,7 @@ package struct Engine: ~Copyable {
         guard !output.events.isEmpty else { return }
         needsMaintenance = true
         observeRoom(now: now)
+        reviewLeases(now: now)
     }
 
     /// The room's replicated state as the application was told of it; `nil` outside every room.

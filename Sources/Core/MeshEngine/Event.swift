@@ -50,6 +50,9 @@ package enum Event: Sendable {
     /// The local state is fresh enough to be read, or why not.
     indirect case readReady(RequestID, Result<Position, SubmitFailure>)
 
+    /// A lock was granted, renewed or lost.
+    indirect case lock(RequestID, LockEvent)
+
     case messaging(MessagingEvent)
     indirect case attachment(AttachmentEvent)
     /// A pair with a node changed.

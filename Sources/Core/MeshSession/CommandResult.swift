@@ -109,6 +109,8 @@ package enum RoomResource: UInt8, CaseIterable, Sendable {
     case playlist = 8
     /// Open suspensions of a participant.
     case suspensions = 9
+    /// Holders and waiters of locks.
+    case locks = 10
 }
 
 extension CommandResult {

@@ -20,6 +20,11 @@
 //   0x23 add            text key · amount i64
 //   0x24 insert, 0x25 withdraw   text key · blob element
 //   0x26 edit           list of (text key · present u8 (· blob value))
+//   0x27 putEphemeral   as compareAndSet
+//   0x29 removeEphemeral    participant · text key
+//   0x2B requestLock    text name · number u64
+//   0x2C releaseLock    number u64
+//   0x2D expireLocks    position 24
 //   0x28 append         draft: number u64 · answers u8 (· move) · blob payload
 //   0x2A refuseMove     move: participant · number u64 · text note
 //   0x30 addAttachment  entry (see JournalEntry), at most 2 KiB
@@ -75,8 +80,16 @@ extension RoomCommand {
             writer.write(activity)
         case .endSession(let isExpiry):
             writer.write(flag: isExpiry)
-        case .join(let nonce):
-            writer.write(nonce)
+        case .join(let number), .releaseLock(let number):
+            writer.write(number)
+        case .requestLock(let name, let number):
+            writer.writeString(name)
+            writer.write(number)
+        case .expireLocks(let position):
+            writer.write(position)
+        case .removeEphemeral(let owner, let key):
+            writer.write(owner)
+            writer.writeString(key)
         case .leave, .takeLead, .requestState:
             break
         case .expire(let participant), .giveLead(let participant):
@@ -92,7 +105,8 @@ extension RoomCommand {
         case .put(let key, let value):
             writer.writeString(key)
             writer.writeBlob(value)
-        case .compareAndSet(let key, let expected, let value):
+        case .compareAndSet(let key, let expected, let value),
+            .putEphemeral(let key, let expected, let value):
             writer.writeString(key)
             writer.write(expected)
             writer.writeBlob(value)
@@ -190,6 +204,26 @@ extension RoomCommand {
                 expected: try reader.readExpectation(),
                 value: try reader.readBlob(limit: most)
             )
+        case .putEphemeral:
+            command = .putEphemeral(
+                key: try reader.readString(limit: most),
+                expected: try reader.readExpectation(),
+                value: try reader.readBlob(limit: most)
+            )
+        case .removeEphemeral:
+            command = .removeEphemeral(
+                owner: try reader.read(),
+                key: try reader.readString(limit: most)
+            )
+        case .requestLock:
+            command = .requestLock(
+                name: try reader.readString(limit: most),
+                number: try reader.read()
+            )
+        case .releaseLock:
+            command = .releaseLock(number: try reader.read())
+        case .expireLocks:
+            command = .expireLocks(absentSince: try reader.readPosition())
         case .delete:
             command = .delete(
                 key: try reader.readString(limit: most),

@@ -8,7 +8,7 @@ package import MeshWire
 /// all zero for commands of the room itself.
 ///
 /// Reserved numbers, decoded as unknown until they are built: 0x02 roster.kick, 0x03
-/// roster.generation, 0x26 lock.acquire, 0x27 lock.release, 0x29 provider.set.
+/// roster.generation.
 package enum RoomCommand: Hashable, Sendable {
     /// 0x01: what a member shows of itself.
     case setProfile(MemberProfile)
@@ -51,6 +51,18 @@ package enum RoomCommand: Hashable, Sendable {
     case withdraw(key: String, element: [UInt8])
     /// 0x26: writes and deletes several values, all or none.
     case edit([ValueEdit])
+    /// 0x27: writes a value that ends with the origin's participant, if the present one is as expected.
+    case putEphemeral(key: String, expected: Expectation, value: [UInt8])
+    /// 0x29: deletes a participant's ephemeral value, or with an empty key all of them.
+    ///
+    /// The participant may do it, and so may the leader while the participant is away.
+    case removeEphemeral(owner: ParticipantID, key: String)
+    /// 0x2B: queues the origin for a lock of the session; the number distinguishes its requests.
+    case requestLock(name: String, number: UInt64)
+    /// 0x2C: takes a request of the origin out of its queue.
+    case releaseLock(number: UInt64)
+    /// 0x2D: the leader removes the requests of the processes that have been absent since a view.
+    case expireLocks(absentSince: Position)
     /// 0x28: puts an entry at the end of the session's sequence.
     case append(LogDraft)
     /// 0x2A: the arbiter answers a move with a no; the sequence stays as it is.
@@ -99,8 +111,13 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case insert = 0x24
     case withdraw = 0x25
     case edit = 0x26
+    case putEphemeral = 0x27
     case append = 0x28
+    case removeEphemeral = 0x29
     case refuseMove = 0x2a
+    case requestLock = 0x2b
+    case releaseLock = 0x2c
+    case expireLocks = 0x2d
     case addAttachment = 0x30
     case removeAttachment = 0x31
     case addAttachments = 0x32
@@ -287,6 +304,11 @@ extension RoomCommand {
         case .insert: .insert
         case .withdraw: .withdraw
         case .edit: .edit
+        case .putEphemeral: .putEphemeral
+        case .removeEphemeral: .removeEphemeral
+        case .requestLock: .requestLock
+        case .releaseLock: .releaseLock
+        case .expireLocks: .expireLocks
         case .append: .append
         case .refuseMove: .refuseMove
         case .addAttachment: .addAttachment
@@ -318,13 +340,14 @@ extension RoomCommand {
             try Self.require(note.utf8.count, atMost: SessionLimits.noteBytes)
         case .put(let key, let value):
             try Self.validate(key: key, bytes: value)
-        case .compareAndSet(let key, let expected, let value):
+        case .compareAndSet(let key, let expected, let value),
+            .putEphemeral(let key, let expected, let value):
             try Self.validate(key: key, bytes: value)
             try expected.validate()
         case .delete(let key, let expected):
             try Self.validate(key: key)
             try expected.validate()
-        case .add(let key, _):
+        case .add(let key, _), .requestLock(let key, _):
             try Self.validate(key: key)
         case .insert(let key, let element), .withdraw(let key, let element):
             try Self.validate(key: key)
@@ -351,10 +374,10 @@ extension RoomCommand {
             try Self.require(ids.count, atMost: SessionLimits.journalBatch)
         case .playback(let operation):
             try operation.validate()
-        case .acknowledgeConflict(_, let key):
+        case .acknowledgeConflict(_, let key), .removeEphemeral(_, let key):
             try Self.require(key.utf8.count, atMost: Limits.keyBytes)
         case .endSession, .join, .leave, .expire, .giveLead, .takeLead, .setLeadMode,
-            .removeAttachment, .requestState:
+            .removeAttachment, .requestState, .releaseLock, .expireLocks:
             break
         }
     }

@@ -21,6 +21,16 @@ extension RoomState {
         case .acknowledgeConflict(let subject, let key):
             try acknowledge(record.session, subject, key)
             return .done
+        case .requestLock(let name, let number):
+            try locks.enqueue(number, of: origin, for: name, in: record.session, at: position)
+            return .done
+        case .releaseLock(let number):
+            locks.release(number, of: origin, at: position)
+            return .done
+        case .expireLocks(let start):
+            guard origin.tag == leader else { throw .notLeader }
+            locks.expire(absentSince: start, at: position)
+            return .done
         default:
             break
         }
@@ -41,6 +51,14 @@ extension RoomState {
         case .expire(let participant):
             try expire(participant, sessionAt: index, by: origin)
             return .done
+        case .removeEphemeral(let id, let key):
+            guard let owner = sessions[index].participant(id) else { throw .noSuchParticipant(id) }
+            if owner.process != origin {
+                guard origin.tag == leader else { throw .notLeader }
+                guard !owner.isPresent else { throw .notExpired }
+            }
+            removeEphemeralValues(of: id, key: key.isEmpty ? nil : key, sessionAt: index)
+            return .done
         case .playback(let operation):
             // The leader starts what is ready, also in a session that it has not joined.
             try play(operation, by: origin, sessionAt: index, at: position)
@@ -52,7 +70,7 @@ extension RoomState {
         guard let caller = sessions[index].participant(of: origin) else { throw .notJoined }
         switch command {
         case .setProfile, .startSession, .endSession, .join, .expire, .playback,
-            .acknowledgeConflict:
+            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks:
             preconditionFailure("handled above: \(command.type)")
         case .leave:
             remove(caller.id, fromSessionAt: index, .left)
@@ -116,7 +134,7 @@ extension RoomState {
             let request = StateRequest(sessions[index], by: caller.id, at: position)
             events.append(.stateRequested(record.session, request))
             return .done
-        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit:
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .putEphemeral:
             try requireControl(caller, sessionAt: index)
             return try write(command, by: caller.id, sessionAt: index, at: position)
         }

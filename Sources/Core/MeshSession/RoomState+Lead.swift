@@ -78,6 +78,7 @@ extension RoomState {
         }
         let participant = sessions[index].participants.remove(at: place)
         sessions[index].clearSeats()
+        removeEphemeralValues(of: id, sessionAt: index)
         if participant.process.isDurable, reason == .processLeft || reason == .expired,
             sessions[index].lifetime == .untilEmpty
         {

@@ -6,11 +6,13 @@ extension RoomState {
         members present: [ProcessID],
         leader: UInt64,
         departed: [ProcessID],
+        isPrimary: Bool = true,
         at position: Position
     ) {
         begin(at: position)
         guard upgradeNeeded == nil else { return }
         self.leader = leader
+        locks.install(members: present, isPrimary: isPrimary, at: position)
         let present = present.sorted()
         let departed = departed.sorted()
 

@@ -2,7 +2,7 @@
 // count and their elements, sorted and without doubles; `process` is node 32 · incarnation u64 ·
 // tag u64; `position` is 24 bytes.
 //
-//   version u8 (1) · upgradeNeeded u8 (0 no, 1 yes and the type u16) · leader u64
+//   version u8 (2 if it has leases, else 1) · upgradeNeeded u8 (0 no, 1 yes and the type u16) · leader u64
 //   members, by process:   process · profile · isPresent u8 · changedAt position
 //   sessions, by id:       id 16 · initiator process · startedAt position · lifetime u8
 //                          activity · options 13 · leadMode u8 · text slot · lead 16 (zero: none)
@@ -17,6 +17,7 @@
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version
 //   unlisted u32
+//   leases, in version 2:  locks (see LockTable) · for each session, the indexes of its ephemeral values
 //   revisions, unless all are zero:   position … of each journal record, in the order above
 
 import MeshTimeline
@@ -26,7 +27,7 @@ extension RoomState {
     /// The canonical bytes of the state.
     package func snapshot() -> [UInt8] {
         var writer = ByteWriter(capacity: 256 + byteCount)
-        writer.write(UInt8(1))
+        writer.write(UInt8(hasLeases ? 2 : 1))
         writer.write(flag: upgradeNeeded != nil)
         if let upgradeNeeded { writer.write(upgradeNeeded) }
         writer.write(leader)
@@ -42,6 +43,7 @@ extension RoomState {
         writer.writeCount(conflicts.conflicts.count)
         for conflict in conflicts.conflicts { conflict.write(to: &writer) }
         writer.write(conflicts.unlisted)
+        if hasLeases { writeLeases(to: &writer) }
         let revisions: [Position] = sessions.flatMap { $0.journal.map(\.revision) }
         if revisions.contains(where: { $0 != .zero }) {
             for revision in revisions { writer.write(revision) }
@@ -56,7 +58,7 @@ extension RoomState {
         var restored = RoomState(retention, digest: digest)
         var reader = ByteReader(snapshot)
         let version: UInt8 = try reader.read()
-        guard version == 1 else { throw .unknownType(version, at: 0) }
+        guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         if try reader.readFlag() { restored.upgradeNeeded = try reader.read(UInt16.self) }
         restored.leader = try reader.read()
         for _ in 0..<(try reader.readCount(limit: SessionLimits.members)) {
@@ -88,6 +90,7 @@ extension RoomState {
             }
         }
         restored.conflicts.unlisted = try reader.read()
+        if version == 2 { try restored.readLeases(&reader) }
         if reader.remaining > 0 { try restored.readRevisions(&reader) }
         try reader.finish()
         guard restored.byteCount <= SessionLimits.stateBytes else {
@@ -96,6 +99,37 @@ extension RoomState {
         restored.position = nil
         restored.events.removeAll()
         self = restored
+    }
+
+    private var hasLeases: Bool {
+        locks != LockTable() || sessions.contains { !$0.values.ephemeralKeys.isEmpty }
+    }
+
+    private func writeLeases(to writer: inout ByteWriter) {
+        locks.encode(into: &writer)
+        for entries in sessions.map(\.values.entries) {
+            let indexes: [Int] = entries.indices.filter { entries[$0].value.isEphemeral }
+            writer.writeCount(indexes.count)
+            for index in indexes { writer.writeCount(index) }
+        }
+    }
+
+    @_lifetime(reader: copy reader)
+    private mutating func readLeases(_ reader: inout ByteReader) throws(WireError) {
+        locks = try LockTable(reading: &reader)
+        for session in sessions.indices {
+            let entries: [ValueTable.Entry] = sessions[session].values.entries
+            var unread: Range<Int> = entries.indices
+            for _ in 0..<(try reader.readCount(limit: entries.count)) {
+                let index: Int = try reader.readCount(limit: entries.count)
+                guard unread.contains(index) else { throw .invalid(at: reader.offset) }
+                var value: StoredValue = entries[index].value
+                value.isEphemeral = true
+                sessions[session].values.set(entries[index].key, to: value)
+                unread = index + 1..<entries.count
+            }
+        }
+        guard hasLeases else { throw .invalid(at: reader.offset) }
     }
 
     @_lifetime(reader: copy reader)

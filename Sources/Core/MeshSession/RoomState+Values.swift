@@ -16,6 +16,17 @@ extension RoomState {
             try require(expected, of: sessions[index].values[key])
             try store(.bytes(bytes), key, by: author, sessionAt: index, at: position)
             return .stored(version: position)
+        case .putEphemeral(let key, let expected, let bytes):
+            try require(expected, of: sessions[index].values[key])
+            try store(
+                .bytes(bytes),
+                key,
+                isEphemeral: true,
+                by: author,
+                sessionAt: index,
+                at: position
+            )
+            return .stored(version: position)
         case .delete(let key, let expected):
             let present = sessions[index].values[key]
             try require(expected, of: present)
@@ -43,6 +54,30 @@ extension RoomState {
         default:
             preconditionFailure("not a command of the values: \(command.type)")
         }
+    }
+
+    /// Deletes a participant's ephemeral value under `key`, or else all of them.
+    mutating func removeEphemeralValues(
+        of owner: ParticipantID,
+        key: String? = nil,
+        sessionAt index: Int
+    ) {
+        for key in key.map({ [$0] }) ?? sessions[index].values.ephemeralKeys
+        where sessions[index].values[key]?.isEphemeral(of: owner) == true {
+            sessions[index].values.remove(key)
+            events.append(.valueChanged(sessions[index].id, key: key, value: nil, by: nil))
+        }
+    }
+
+    /// The state as a merge compares it. The owners of ephemeral values write them again if they are missing.
+    var withoutEphemeralValues: RoomState {
+        var state: RoomState = self
+        for index in sessions.indices {
+            for key in sessions[index].values.ephemeralKeys {
+                state.sessions[index].values.remove(key)
+            }
+        }
+        return state
     }
 
     /// Checks the limits on the result, so that the order of the edits does not matter.
@@ -124,6 +159,7 @@ extension RoomState {
     private mutating func store(
         _ content: ValueContent,
         _ key: String,
+        isEphemeral: Bool = false,
         by author: ParticipantID,
         sessionAt index: Int,
         at position: Position
@@ -131,18 +167,19 @@ extension RoomState {
         guard content.byteCount <= Limits.valueBytes else {
             throw .tooLarge(limit: Limits.valueBytes)
         }
-        let values = sessions[index].values
-        let present = values[key]
-        guard present != nil || values.entries.count < Limits.valueKeys else {
+        let present = sessions[index].values[key]
+        guard present != nil || sessions[index].values.entries.count < Limits.valueKeys else {
             throw .full(.keys, limit: Limits.valueKeys)
         }
         let freed = present.map { ValueTable.cost(key, $0.content) } ?? 0
         let growth = ValueTable.cost(key, content) - freed
-        guard growth <= 0 || values.byteCount + growth <= Limits.sessionValueBytes else {
+        guard growth <= 0 || sessions[index].values.byteCount + growth <= Limits.sessionValueBytes
+        else {
             throw .full(.values, limit: Limits.sessionValueBytes)
         }
         try requireRoom(forBytes: growth)
-        let value = StoredValue(content: content, version: position, author: author)
+        var value = StoredValue(content: content, version: position, author: author)
+        value.isEphemeral = isEphemeral
         sessions[index].values.set(key, to: value)
         events.append(.valueChanged(sessions[index].id, key: key, value: value, by: author))
     }

@@ -17,6 +17,8 @@ package struct RoomState: Sendable {
     package internal(set) var sessions: [RoomSession] = []
     /// What merges could not join and nobody has acknowledged.
     package internal(set) var conflicts = ConflictList()
+    /// The holders and waiters of the locks of all sessions.
+    package internal(set) var locks: LockTable = LockTable()
     /// The tag of the process that leads the view.
     package internal(set) var leader: UInt64 = 0
     /// The type that this version does not know, if the log held one; nothing is applied any more.
@@ -188,6 +190,7 @@ extension RoomState: StateMachine {
             members: view.members.map(\.process),
             leader: view.epoch.proposer,
             departed: departed,
+            isPrimary: view.primary,
             at: position
         )
     }

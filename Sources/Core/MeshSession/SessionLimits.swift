@@ -49,6 +49,8 @@ package enum SessionLimits {
     package static let absentMembers = RetentionLimits.standard.absentMembers
     /// Bytes of all activities and values of the room, 8 MB (`30-consensus.md` §12).
     package static let stateBytes = 8_000_000
+    /// The holders and waiters of all locks of a room.
+    package static let lockRequests: Int = 1024
     /// Bytes that a stored value costs beside its key and content.
     package static let valueOverheadBytes = 48
     /// Bytes that these events keep alive.

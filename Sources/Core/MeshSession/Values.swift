@@ -8,12 +8,17 @@ package struct StoredValue: Hashable, Sendable {
     package var version: Position
     /// The participant that wrote it last; it may be gone.
     package var author: ParticipantID
+    /// Whether it ends with its author.
+    package var isEphemeral: Bool = false
 
     package init(content: ValueContent, version: Position, author: ParticipantID) {
         self.content = content
         self.version = version
         self.author = author
     }
+
+    /// Returns whether it is an ephemeral value of this participant.
+    package func isEphemeral(of owner: ParticipantID) -> Bool { isEphemeral && author == owner }
 }
 
 /// What a value is.
@@ -50,6 +55,8 @@ package struct ValueTable: Hashable, Sendable {
     package private(set) var entries: [Entry] = []
     /// The bytes of all keys and values and what keeping them costs.
     package private(set) var byteCount = 0
+
+    var ephemeralKeys: [String] { entries.lazy.filter(\.value.isEphemeral).map(\.key) }
 
     /// The value under a key.
     package subscript(key: String) -> StoredValue? {

@@ -213,7 +213,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             for write in lost { note(life.node, "gave up \(text(write.position))") }
             record(.discarded, on: life.node)
         case .roomPhase, .view, .inviteOpened, .inviteRefused, .inviteUsed, .inviteBurned,
-            .messaging, .attachment, .peer,
+            .messaging, .attachment, .peer, .lock,
             .clock, .versionMismatch, .store, .audit, .invitedBack:
             break
         }

@@ -1,4 +1,5 @@
 import MeshEngine
+import MeshMessaging
 import MeshSession
 import MeshWire
 import Synchronization
@@ -41,8 +42,11 @@ final class Membership {
     /// The running attempt to join the room's shared session.
     var sharedJoin: Task<Void, Never>?
     var hasJoinedSharedSession: Bool = false
+    /// The locks that are held or waited for.
+    var locks: [RequestID: LockStatus] = [:]
 
     func finish() {
+        for request in locks.keys.sorted() { locks[request]?.take(.ended(.lost)) }
         updates.finish()
         notices.finish()
     }

@@ -31,6 +31,10 @@ package struct Publication: Sendable {
         package let outcome: Outcome
         /// How many of the first messages it has confirmed.
         package let count: Int
+
+        package init(node: NodeID, name: String, outcome: Outcome, count: Int) {
+            (self.node, self.name, self.outcome, self.count) = (node, name, outcome, count)
+        }
     }
 
     package static var byteLimit: Int { OutboundMessage.byteLimit }
@@ -188,6 +192,11 @@ extension Node {
         state(of: session.key)?.participants.contains {
             $0.process.nodeID == member && $0.isPresent
         } == true
+    }
+
+    /// This process's participant in a session.
+    package func ownParticipant(in session: Session) -> Participant? {
+        localParticipant(of: session.key)
     }
 
     /// The participants of a session on other nodes.

@@ -8,12 +8,15 @@ import MeshWire
 /// loser changed is applied, what can be joined is joined, and the rest stays the winner's and is
 /// listed as a conflict. For a process of the losing view its own branch is the authority on where it
 /// takes part. Without the common state, ``RevisionComparison`` tells who changed what.
+/// Ephemeral values and locks are not compared: the winner's stay.
 struct RoomMerge {
     let base: RoomState?
     let ours: RoomState
     let theirs: RoomState
     /// The members of the losing view.
     let members: [ProcessID]
+    /// The winner's sessions with their ephemeral values, which take up space.
+    private let occupied: [RoomSession]
     private let revisions: RevisionComparison
     private(set) var patch = RoomPatch()
     private var values: ValueMerge
@@ -21,12 +24,13 @@ struct RoomMerge {
     private var folded: [SessionID] = []
 
     init(_ branch: LosingBranch, ours: RoomState, theirs: RoomState) {
-        base = branch.base as? RoomState
-        self.ours = ours
-        self.theirs = theirs
+        base = (branch.base as? RoomState)?.withoutEphemeralValues
+        self.ours = ours.withoutEphemeralValues
+        self.theirs = theirs.withoutEphemeralValues
+        occupied = ours.sessions
         members = branch.members.sorted()
         revisions = RevisionComparison(history: branch.history)
-        values = ValueMerge(branch, freeBytes: SessionLimits.stateBytes - ours.byteCount)
+        values = ValueMerge(branch, into: ours)
         mergeProfiles()
         mergeSessions()
         mergeConflicts()
@@ -110,7 +114,7 @@ struct RoomMerge {
             return
         }
         let others: [RoomSession] =
-            ours.sessions.filter { !patch.ended.contains($0.id) } + patch.started
+            occupied.filter { !patch.ended.contains($0.id) } + patch.started
         guard others.count < Limits.sessions,
             others.reduce(session.byteCount, { $0 + $1.byteCount }) <= SessionLimits.stateBytes
         else { return drop(session, kept: .init(nil)) }
@@ -402,6 +406,8 @@ struct RoomMerge {
                 ours.session(session) != nil || folded.contains(session)
                 || patch.started.contains { $0.id == session }
             return isKept ? .applied : .superseded
+        case .putEphemeral, .removeEphemeral, .requestLock, .releaseLock, .expireLocks:
+            return .superseded
         case .expire, .setOptions, .giveLead, .takeLead, .setLeadMode: return .superseded
         case .put, .compareAndSet, .delete, .add, .insert, .withdraw: return .superseded
         }

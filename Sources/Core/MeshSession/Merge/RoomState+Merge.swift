@@ -137,6 +137,7 @@ extension RoomState {
     private mutating func replace(_ old: Participant, sessionAt index: Int) {
         sessions[index].participants.removeAll { $0.id == old.id }
         sessions[index].clearSeats()
+        removeEphemeralValues(of: old.id, sessionAt: index)
         events.append(.participantLeft(sessions[index].id, old, .left))
         if sessions[index].lead == old.id {
             setLead(sessions[index].successor, sessionAt: index, .succeeded)

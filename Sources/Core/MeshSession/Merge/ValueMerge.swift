@@ -16,8 +16,8 @@ struct ValueMerge {
     /// Whether the state at the fork is known.
     private let hasBase: Bool
     private let revisions: RevisionComparison
-    /// The bytes that the winner's state may still grow by.
-    private let freeBytes: Int
+    /// The winner's whole state, into which the changes must fit.
+    private let target: RoomState
     /// Keys that the loser deleted; the states do not show this if the base is unknown.
     private var deleted: Set<ValueSlot> = []
     /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
@@ -27,8 +27,8 @@ struct ValueMerge {
     /// The conflicts of the session that is being merged.
     private var found: [Conflict] = []
 
-    init(_ branch: LosingBranch, freeBytes: Int) {
-        (hasBase, self.freeBytes) = (branch.base is RoomState, freeBytes)
+    init(_ branch: LosingBranch, into target: RoomState) {
+        (hasBase, self.target) = (branch.base is RoomState, target)
         revisions = RevisionComparison(history: branch.history)
         repeated = RepeatedChanges(branch.repeated)
         for command in branch.commands.map(\.command) {
@@ -223,8 +223,8 @@ struct ValueMerge {
         of mine: RoomSession,
         _ session: SessionID
     ) {
-        var table: ValueTable = mine.values
-        var room: Int = freeBytes
+        var table: ValueTable = target.session(mine.id)?.values ?? mine.values
+        var room: Int = SessionLimits.stateBytes - target.byteCount
         var kept: [RoomPatch.Value] = []
         for value in changes {
             var next: ValueTable = table

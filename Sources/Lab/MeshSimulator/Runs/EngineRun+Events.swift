@@ -68,7 +68,7 @@ extension EngineRun {
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
         case .view(let view) where view.members.count == 1: noteSoleView(view.epoch, of: life)
-        case .view, .inviteBurned, .messaging, .attachment,
+        case .view, .inviteBurned, .lock, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
             break
         }
