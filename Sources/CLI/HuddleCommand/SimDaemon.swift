@@ -1,6 +1,7 @@
 import DaemonSimulator
 import Huddle
 import HuddleConsole
+import MeshConsensus
 import MeshFaults
 import MeshSimulator
 import MeshWire
@@ -9,12 +10,12 @@ import MeshWire
 enum SimDaemon {
     @MainActor
     static func run(_ options: SimOptions) async throws(Failure) -> Int32 {
-        guard options.nodes.map(DaemonRun.nodeCounts.contains) != false, options.policy == nil,
+        guard options.nodes.map(DaemonRun.nodeCounts.contains) != false,
             options.scenarios.isEmpty, options.script == nil, !options.explores,
             !options.showsFigures
         else {
             throw .usage(
-                "--layer daemon takes --seeds or --replay, with --time and 2 to 4 --nodes",
+                "--layer daemon takes --seeds or --replay, with --time, --policy and 2 to 4 --nodes",
                 command: "sim"
             )
         }
@@ -25,7 +26,8 @@ enum SimDaemon {
                 report = try await DaemonRun(
                     seed: seed,
                     nodes: options.nodes,
-                    duration: options.time
+                    duration: options.time,
+                    policy: policy(of: options)
                 )
                 .run(trace: options.replay == nil ? nil : { @Sendable in print($0) })
             } catch {
@@ -43,6 +45,14 @@ enum SimDaemon {
         return failures == 0 ? ExitCode.success : 1
     }
 
+    private static func policy(of options: SimOptions) -> Huddle.PartitionPolicy? {
+        switch options.policy {
+        case nil: nil
+        case .available: .available
+        case .majority(let survivor): .majority(survivor: survivor)
+        }
+    }
+
     private static func text(_ report: DaemonRun.Report, _ options: SimOptions) -> String {
         let line: String =
             "seed \(report.seed)  \(report.violation == nil ? "ok" : "FAILED")  "
@@ -51,12 +61,18 @@ enum SimDaemon {
         guard let (rule, detail) = report.violation else { return line }
         let nodes: String = options.nodes.map { " --nodes \($0)" } ?? ""
         let time: String = options.time.map { " --time \(FaultUnits.text($0))" } ?? ""
+        let policy: String =
+            switch policy(of: options) {
+            case nil: ""
+            case .majority(_?): " --policy survivor"
+            case let policy?: " --policy \(policy.word)"
+            }
         return """
             \(line)
               seed \(report.seed) breaks the invariant: \(rule)
               seen: \(detail)
               commit: \(SourceCommit.name)
-              replay it: huddle sim --replay \(report.seed)\(nodes)\(time) --layer daemon
+              replay it: huddle sim --replay \(report.seed)\(nodes)\(time)\(policy) --layer daemon
             """
     }
 

@@ -51,6 +51,44 @@ package func waitReadable(_ descriptors: [Int32], within timeout: Duration) -> [
     return entries.map { $0.revents != 0 }
 }
 
+/// Waits until a descriptor is readable or `timeout` has passed; returns `false` as soon as nobody reads standard output.
+package func waitWhileOutputIsOpen(for descriptor: Int32, within timeout: Duration) -> Bool {
+    var entries: [pollfd] = [
+        pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0),
+        pollfd(fd: 1, events: 0, revents: 0),
+    ]
+    _ = unsafe poll(&entries, 2, Int32(clamping: Int((timeout / .milliseconds(1)).rounded(.up))))
+    return entries[1].revents == 0
+}
+
+/// Returns two connected sockets, of which a child inherits the second.
+package func makeChannelToChild() throws(Failure) -> (own: Int32, inherited: Int32) {
+    var ends: [Int32] = [0, 0]
+    guard unsafe socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0 else {
+        throw Failure("system", "cannot create a socket pair: \(systemMessage(errno))")
+    }
+    _ = fcntl(ends[0], F_SETFD, FD_CLOEXEC)
+    return (ends[0], ends[1])
+}
+
+/// Waits for any child to end, and returns it with its status as a shell reports it; `nil` if there is none.
+package func waitForChild() -> (id: Int32, status: Int32)? {
+    var status: Int32 = 0
+    var id: Int32
+    repeat { id = unsafe waitpid(-1, &status, 0) } while id < 0 && errno == EINTR
+    guard id > 0 else { return nil }
+    return (id, status & 0x7f == 0 ? (status >> 8) & 0xff : 128 + (status & 0x7f))
+}
+
+/// The environment's entries as they were given, including bytes that are not valid UTF-8.
+package func rawEnvironment() -> [[UInt8]] {
+    var entries: [[UInt8]] = []
+    while let entry = unsafe environ[entries.count] {
+        entries.append(unsafe Array(UnsafeRawBufferPointer(start: entry, count: strlen(entry))))
+    }
+    return entries
+}
+
 /// Opens a file for reading; `nil` with `errno` set if that fails.
 package func openForReading(_ path: String) -> Int32? {
     let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)

@@ -17,6 +17,7 @@ final class ControlConnection {
     /// Whether the client has closed, or the connection cannot go on.
     private(set) var isOver: Bool = false
 
+    private var hasHungUp: Bool = false
     private let client: Client
     private let socket: UnixConnection
     private let registration: LoopRegistration
@@ -41,7 +42,7 @@ final class ControlConnection {
     func receive() {
         let (bytes, isClosed): ([UInt8], Bool) = socket.receiveBytes()
         input.append(bytes)
-        isOver = isOver || isClosed
+        (isOver, hasHungUp) = (isOver || isClosed, hasHungUp || isClosed)
         while let frame = nextFrame() {
             do {
                 let request: ClientRequest = try RequestTable.decode(
@@ -131,7 +132,7 @@ final class ControlConnection {
     /// Stops everything that runs for this client.
     func close() {
         stopPolling()
-        client.assumeIsolated { $0.close() }
+        client.assumeIsolated { [hasHungUp] in $0.close(hasHungUp: hasHungUp) }
     }
 
     private func didWrite(_ isOpen: Bool) {

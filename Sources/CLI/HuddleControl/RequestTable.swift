@@ -62,7 +62,8 @@ package enum RequestTable {
                 session: fields.text("session") ?? "room",
                 channel: fields.channel(),
                 mode: fields.lane(),
-                acknowledges: fields.flag("acknowledge") == true
+                acknowledges: fields.flag("acknowledge") == true,
+                isLocal: fields.flag("local") == true
             )
             return .message(.subscription(.open(source)))
         case "messages.ack":
@@ -91,7 +92,9 @@ package enum RequestTable {
             .subscribe(
                 topic: fields.required("topic"),
                 session: fields.text("session"),
-                key: fields.text("key")
+                key: fields.text("key"),
+                prefix: fields.text("prefix"),
+                initial: fields.flag("initial")
             )
 
         case .createRoom: .createRoom(name: fields.required("name"))
@@ -160,7 +163,12 @@ package enum RequestTable {
                 session: fields.text("session"),
                 local: fields.flag("local")
             )
-        case .listValues: .listValues(session: fields.text("session"), local: fields.flag("local"))
+        case .listValues:
+            .listValues(
+                session: fields.text("session"),
+                local: fields.flag("local"),
+                prefix: fields.text("prefix")
+            )
         case .importValues:
             .importValues(
                 values: fields.require(
@@ -179,7 +187,8 @@ package enum RequestTable {
                 ifAbsent: fields.flag("ifAbsent"),
                 expect: fields.text("expect"),
                 ifRevision: fields.text("ifRevision"),
-                encoding: fields.text("encoding")
+                encoding: fields.text("encoding"),
+                ephemeral: fields.flag("ephemeral")
             )
         case .deleteValue:
             .deleteValue(
@@ -189,6 +198,14 @@ package enum RequestTable {
                 expect: fields.text("expect"),
                 ifRevision: fields.text("ifRevision")
             )
+        case .acquireLock:
+            .acquireLock(
+                name: fields.required("name"),
+                session: fields.text("session"),
+                timeoutMilliseconds: fields.number("timeoutMilliseconds")
+            )
+        case .checkLock: .checkLock(lock: fields.count("lock"), confirm: fields.flag("confirm"))
+        case .releaseLock: .releaseLock(lock: fields.count("lock"))
         case .listConflicts:
             .listConflicts(session: fields.text("session"), local: fields.flag("local"))
         case .acknowledgeConflict:

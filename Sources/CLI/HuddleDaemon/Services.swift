@@ -10,6 +10,7 @@ struct Services: Sendable {
     let sessions: SessionService
     let leases: SessionLeases
     let gaps: GapService
+    let bus: LocalBus
     let channels: SharedChannels
     let chat: ChatService
     let files: FileService
@@ -31,6 +32,7 @@ struct Services: Sendable {
         leases = SessionLeases(node: node)
         sessions = SessionService(node: node, leases: leases)
         gaps = GapService(node: node)
+        bus = LocalBus(on: node.loop)
         channels = SharedChannels(
             node: node,
             tasks: tasks,

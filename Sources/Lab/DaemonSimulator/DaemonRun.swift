@@ -1,4 +1,4 @@
-import Huddle
+package import Huddle
 import HuddleTesting
 import MeshWire
 
@@ -22,9 +22,16 @@ package struct DaemonRun: Sendable {
     private let seed: UInt64
     private let nodes: Int?
     private let duration: Duration
+    private let policy: PartitionPolicy?
 
     /// `duration` is the time in which clients act and faults begin.
-    package init(seed: UInt64, nodes: Int? = nil, duration: Duration? = nil) {
+    package init(
+        seed: UInt64,
+        nodes: Int? = nil,
+        duration: Duration? = nil,
+        policy: PartitionPolicy? = nil
+    ) {
+        self.policy = policy
         (self.seed, self.nodes, self.duration) = (seed, nodes, duration ?? .seconds(60))
     }
 
@@ -46,15 +53,15 @@ package struct DaemonRun: Sendable {
     private func play(_ cluster: Cluster) async throws {
         let (machines, ledger): ([Machine], Ledger) = (cluster.machines, cluster.ledger)
         cluster.faults.impairLinks()
-        try await cluster.formRoom(
-            policy: ledger.happens(0.2) ? .majority(survivor: nil) : .available
-        )
+        let drawn: PartitionPolicy = ledger.happens(0.2) ? .majority(survivor: nil) : .available
+        try await cluster.formRoom(policy: policy ?? drawn)
         let hasDistantMember: Bool = ledger.happens(0.25)
         if hasDistantMember, let last = machines.last { cluster.faults.makeDistant(last) }
         cluster.workloads = [
             MessageWorkload(machines, hasDistantMember: hasDistantMember, ledger: ledger),
             ChatWorkload(machines, ledger: ledger),
             FileWorkload(machines, ledger: ledger), ValueWorkload(ledger: ledger),
+            LockWorkload(machines, ledger: ledger), PresenceWorkload(machines, ledger: ledger),
         ]
         try await cluster.run(for: duration, isActive: true)
         let hasRecovered: Bool = try await cluster.run(for: .seconds(300)) {

@@ -9,6 +9,8 @@ final class Ledger {
         case outcomes = "each recipient gets one true outcome"
         case gaps = "a subscriber hears of every gap"
         case noSharedFate = "an absent member halts nobody else"
+        case locks = "a lock has one holder at a time, in order and with growing tokens"
+        case presence = "an ephemeral value lasts as long as its owner"
     }
 
     var random: SeededGenerator

@@ -101,7 +101,7 @@ final class Program {
     func disconnect() async {
         guard !exchange(&isClosed, with: true) else { return }
         ledger.note("\(name) disconnects")
-        await client.close()
+        await client.close(hasHungUp: isClosing)
         (waiting, onEvent, onMessage) = ([:], { _, _ in }, { _ in })
     }
 

@@ -128,13 +128,16 @@ static char **word_list(const uint8_t *text, int64_t byte_count) {
     return words;
 }
 
-/// What the child does between `fork` and the program: calls that are safe there, and no other.
-static int become(const char *path, char **arguments, char **environment, int connection, bool prints,
-                  int parent) {
+/// How to start a child; without a path it is looked up, and keeps the caller's group and descriptors.
+typedef struct {
+    const char *path;
+    int connection, death_signal;
+    bool prints;
+} launch;
+
+/// Gives a child its own process group, and no descriptors but `connection`; returns an errno or zero.
+static int detach(int connection, bool prints) {
     setpgid(0, 0);
-    if (prctl(PR_SET_PDEATHSIG, SIGTERM, 0, 0, 0) < 0) return errno;
-    // The parent may have ended before the call above.
-    if (getppid() != parent) return ESRCH;
     int nothing = open("/dev/null", O_RDWR);
     if (nothing < 0) return errno;
     for (int stream = 0; stream < 3; stream++) {
@@ -147,6 +150,16 @@ static int become(const char *path, char **arguments, char **environment, int co
         // Kernels before 5.11.
         for (int fd = 4; fd < 1024; fd++) fcntl(fd, F_SETFD, FD_CLOEXEC);
     }
+    return 0;
+}
+
+/// What the child does between `fork` and the program: calls that are safe there, and no other.
+static int become(const launch *how, char **arguments, char **environment, int parent) {
+    if (prctl(PR_SET_PDEATHSIG, how->death_signal, 0, 0, 0) < 0) return errno;
+    // The parent may have ended before the call above.
+    if (getppid() != parent) return ESRCH;
+    int code = how->path ? detach(how->connection, how->prints) : 0;
+    if (code != 0) return code;
     for (int number = 1; number < NSIG; number++) {
         // `nohup` applies to a command's children too.
         if (signal(number, SIG_DFL) == SIG_IGN && number == SIGHUP) signal(number, SIG_IGN);
@@ -154,12 +167,16 @@ static int become(const char *path, char **arguments, char **environment, int co
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    execve(path, arguments, environment);
+    if (how->path) {
+        execve(how->path, arguments, environment);
+    } else {
+        execvpe(arguments[0], arguments, environment);
+    }
     return errno;
 }
 
-int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_bytes,
-                const uint8_t *environment, int64_t environment_bytes, int connection, bool prints) {
+static int spawn(const launch *how, const uint8_t *arguments, int64_t argument_bytes,
+                 const uint8_t *environment, int64_t environment_bytes) {
     char **words = word_list(arguments, argument_bytes);
     char **variables = word_list(environment, environment_bytes);
     int report[2];
@@ -178,7 +195,7 @@ int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_byt
     int parent = getpid();
     int child = failure < 0 ? failure : RETRY(fork());
     if (child == 0) {
-        int code = become(path, words, variables, connection, prints, parent);
+        int code = become(how, words, variables, parent);
         _exit(write(failure, &code, sizeof code) == sizeof code ? 127 : 126);
     }
     pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -195,6 +212,20 @@ int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_byt
     free(variables);
     return child;
 }
+
+int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_bytes,
+                const uint8_t *environment, int64_t environment_bytes, int connection, bool prints) {
+    launch how = {.path = path, .connection = connection, .death_signal = SIGTERM, .prints = prints};
+    return spawn(&how, arguments, argument_bytes, environment, environment_bytes);
+}
+
+int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
+                         int64_t environment_bytes, int death_signal) {
+    launch how = {.death_signal = death_signal};
+    return spawn(&how, arguments, argument_bytes, environment, environment_bytes);
+}
+
+int linux_adopt_orphans(void) { return RETRY(prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)); }
 
 int linux_reap(int process, int *status) {
     int result = RETRY(waitpid(process, status, WNOHANG));

@@ -246,6 +246,17 @@ func spawn(
     )
 }
 
+/// Starts a program in this process's group; the words are joined as for `spawn`.
+func spawnAttached(arguments: [UInt8], environment: [UInt8], deathSignal: Int32) -> Int32 {
+    unsafe linux_spawn_attached(
+        arguments,
+        Int64(arguments.count),
+        environment,
+        Int64(environment.count),
+        deathSignal
+    )
+}
+
 /// `waitpid`, without waiting; `nil` while the process runs.
 func reap(_ process: Int32) throws(SystemError) -> Int32? {
     var status: Int32 = 0

@@ -338,6 +338,8 @@ let commandTable: [CommandSpecification] = [
                 + "'subscribed' on standard error. On a terminal, control characters are escaped.",
             "With --json, each line has 'from', 'fingerprint' and 'payload'. A payload that is not "
                 + "UTF-8 is in Base64, and 'encoding' says so.",
+            "After --timeout, it exits with 4 if it has had no message, or fewer than --count. It also ends when its "
+                + "output is closed.",
         ],
         examples: [
             "huddle subscribe scores --json", "huddle subscribe photos --raw --count 1 > cat.jpg",
@@ -345,6 +347,8 @@ let commandTable: [CommandSpecification] = [
         operandCount: 1...1,
         options: [
             .value("--count", "N", "exit after N messages"),
+            .value("--timeout", "TIME", "exit after this time"),
+            .flag("--local", "also receive what is published on this node"),
             .flag("--raw", "do not add a newline after each message"),
             channelSessionOption, channelLaneOption, jsonOption,
         ],
@@ -405,9 +409,13 @@ let commandTable: [CommandSpecification] = [
                 + "[KEY]'. Every write has a revision. --if-revision, --expect and --if-absent "
                 + "make a write conditional: if the condition fails, nothing changes and the exit "
                 + "status is 1.",
+            "'get' exits with 1 if the key has no value. With --default it prints that text and exits with 0 instead, "
+                + "so that only a failure to read is an error.",
+            "'set --ephemeral' keeps running. The value is deleted when the command ends, and while the node has been "
+                + "out of reach for 6 s.",
             "To a pipe or file, 'get' writes the exact bytes and a newline. On a terminal, "
                 + "it escapes control characters and shows binary values in hexadecimal.",
-            "'export [FILE]' writes all values as JSON, by default to standard output. 'import FILE' "
+            "'export [FILE]' writes all values but ephemeral ones as JSON, by default to standard output. 'import FILE' "
                 + "writes those of such a file in one step: all or none. '-' is standard input.",
             "'conflicts' lists values that both sides of a partition changed: the version "
                 + "that was kept, the one that was discarded, and their authors. 'conflicts ack "
@@ -435,12 +443,43 @@ let commandTable: [CommandSpecification] = [
                 "--local",
                 "read this node's copy without contacting the leader"
             ),
+            .value("--default", "VALUE", "get: print this if the key has no value"),
+            .flag("--ephemeral", "set: keep the value only while this command runs"),
+            .value("--prefix", "TEXT", "list, watch: only the keys that begin with this"),
+            .flag("--initial", "watch: begin with the present values"),
             .flag("--replace", "import: also delete the values that the file lacks"),
             .flag("--no-newline", "get: do not add a newline after the value"),
             .value("--session", "NAME", "use another session's values (default: room)"),
             jsonOption,
         ],
         body: ValuesCommand.run
+    ),
+    CommandSpecification(
+        name: "lock",
+        operands: "NAME -- COMMAND...",
+        summary: "run a command on one member at a time",
+        discussion: [
+            "Waits for the lock, runs the command, and exits with its status. Waiters are served in order, "
+                + "and only on the room's primary side. HUDDLE_LOCK_TOKEN has a number that grows with each grant.",
+            "If the lock is lost or 'huddle lock' is killed, the command and the processes that it has started get "
+                + "SIGTERM, and SIGKILL within a second. Exits with 4 after a loss or the timeout. A free lock is "
+                + "granted even with '--timeout 0s'.",
+        ],
+        examples: [
+            "huddle lock backup -- ./backup.sh", "huddle lock deploy --timeout 30s -- make deploy",
+        ],
+        operandCount: 2...Int.max,
+        options: [
+            .value("--timeout", "TIME", "give up if the lock is still taken after this time"),
+            .value("--session", "NAME", "use another session's locks (default: room)"),
+            .value(
+                "--supervise",
+                "DESCRIPTORS",
+                "run the command for another 'huddle lock'",
+                hidden: true
+            ),
+        ],
+        body: LockCommand.run
     ),
     CommandSpecification(
         name: "adopt",

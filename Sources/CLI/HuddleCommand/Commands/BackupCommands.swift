@@ -16,7 +16,9 @@ enum BackupCommands {
             local: invocation.has("--local")
         )
         let backup: ValueBackup = ValueBackup(
-            values: try invocation.ask(request).decode(ValueList.self).values
+            values: try invocation.ask(request).decode(ValueList.self).values.filter {
+                $0.isEphemeral != true
+            }
         )
         guard path != "-" else {
             Terminal.show(backup.text)

@@ -156,7 +156,7 @@ struct PublishCommand {
             }
         let isUnheard: Bool = recipients.allSatisfy { $0.outcome == .noSubscriber && $0.count == 0 }
         let hint: String =
-            "a subscriber must run on another member, from before the first message to the last"
+            "a subscriber must run on another member, or here with --local, from before the first message to the last"
         let others: [[String]] = [
             line("no subscriber on") { $0.outcome == .noSubscriber && $0.count == 0 },
             line("not responding, still queued for") { $0.outcome == .pending },

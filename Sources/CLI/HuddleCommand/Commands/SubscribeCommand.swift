@@ -1,7 +1,10 @@
 import Foundation
+import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshNet
+import MeshWire
 import Synchronization
 
 /// `huddle subscribe`: prints the messages of a channel, and confirms each once it is written.
@@ -18,9 +21,11 @@ enum SubscribeCommand {
         guard !(invocation.has("--raw") && invocation.wantsJSON) else {
             throw .usage("--raw and --json cannot be used together", command: "subscribe")
         }
-        var remaining: Int = try invocation.number("--count", in: 1...Int.max) ?? .max
+        let wanted: Int? = try invocation.number("--count", in: 1...Int.max)
+        let timeout: Duration? = try invocation.duration("--timeout")
         let fields: [JSON.Member] =
             try invocation.channelFields() + [JSON.Member("acknowledge", true)]
+            + (invocation.has("--local") ? [JSON.Member("local", true)] : [])
         let client: ControlClient = try invocation.connect()
         // A write to a full pipe would not notice a held signal.
         Signals.release()
@@ -29,19 +34,27 @@ enum SubscribeCommand {
             within: .seconds(30)
         ).decode()
         Terminal.log("subscribed to '\(invocation.operands[0].printable)'")
-        var (output, count): ([UInt8], Int) = ([], 0)
-        while remaining > 0 {
-            guard let event = try client.nextEvent(within: .seconds(3600)) else { continue }
+        let deadline: Instant = timeout.map { SystemClock.now() + $0 } ?? .distantFuture
+        var (output, count, total): ([UInt8], Int, Int) = ([], 0, 0)
+        while total != wanted {
+            if count == 0, SystemClock.now() >= deadline {
+                guard total == 0 || wanted != nil else { break }
+                throw timeoutFailure(after: total)
+            }
+            if !client.hasInput, !waitForInput(of: client, until: deadline) {
+                return Signals.exitCode(SIGPIPE)
+            }
+            guard let event = try client.nextEvent(within: .zero) else { continue }
             if event.header.event == EventKind.message.rawValue {
                 output += try format(event, invocation)
-                (count, remaining) = (count + 1, remaining - 1)
+                (count, total) = (count + 1, total + 1)
             } else if event.header.event == EventKind.gap.rawValue {
                 Terminal.log(
                     "huddle: warning: a publisher or this node was out of reach, and messages may be missing"
                 )
             }
             if count > 0,
-                remaining == 0 || output.count >= 64 << 10 || !client.hasInput
+                total == wanted || output.count >= 64 << 10 || !client.hasInput
                     || event.header.error != nil
             {
                 Terminal.write(exchange(&output, with: []))
@@ -55,6 +68,23 @@ enum SubscribeCommand {
             if let error = event.header.error { throw error }
         }
         return ExitCode.success
+    }
+
+    /// Waits for the node or the deadline; returns `false` as soon as nobody reads the output any more.
+    private static func waitForInput(of client: ControlClient, until deadline: Instant) -> Bool {
+        let now: Instant = SystemClock.now()
+        let wait: Duration = max(min(deadline, now + .seconds(3600)) - now, .zero)
+        return waitWhileOutputIsOpen(for: client.descriptor, within: wait)
+    }
+
+    private static func timeoutFailure(after count: Int) -> Failure {
+        let received: String =
+            count == 0 ? "no message" : count == 1 ? "only 1 message" : "only \(count) messages"
+        return Failure(
+            "timeOut",
+            "\(received) arrived before the timeout",
+            exit: ExitCode.unreachable
+        )
     }
 
     private static func format(

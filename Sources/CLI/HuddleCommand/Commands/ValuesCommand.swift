@@ -5,10 +5,20 @@ import MeshWire
 
 /// `huddle values`: the room's shared values.
 enum ValuesCommand {
+    /// Options, and the subcommands that take them.
+    private static let restrictedOptions: KeyValuePairs<String, [String]> = [
+        "--default": ["get"], "--ephemeral": ["set"], "--prefix": ["list", "watch"],
+        "--initial": ["watch"],
+    ]
+
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let words = invocation.operands
         let verb = words[0]
+        for (option, verbs) in restrictedOptions
+        where invocation.has(option) && !verbs.contains(verb) {
+            throw .usage("\(option) cannot be used with 'values \(verb)'", command: "values")
+        }
         guard verb != "conflicts" else { return try conflicts(invocation) }
         guard !invocation.has("--about") else {
             throw .usage("--about cannot be used with 'values \(verb)'", command: "values")
@@ -45,15 +55,12 @@ enum ValuesCommand {
         let (old, revision) = (invocation.value("--expect"), invocation.value("--if-revision"))
         switch verb {
         case "watch": return try watch(invocation, session: session, key: words.dropFirst().first)
-        case "list": return try invocation.run(.listValues(session: session, local: local), list)
-        case "get":
-            let reply = try invocation.ask(.getValue(key: words[1], session: session, local: local))
-            if invocation.wantsJSON {
-                Terminal.print(reply.json)
-            } else {
-                show(try reply.decode(), terminator: invocation.has("--no-newline") ? "" : "\n")
-            }
-            return ExitCode.success
+        case "list":
+            return try invocation.run(
+                .listValues(session: session, local: local, prefix: invocation.value("--prefix")),
+                list
+            )
+        case "get": return try get(words[1], invocation)
         case "delete":
             return try invocation.run(
                 .deleteValue(key: words[1], session: session, expect: old, ifRevision: revision)
@@ -65,12 +72,11 @@ enum ValuesCommand {
                 session: session,
                 ifAbsent: invocation.has("--if-absent"),
                 expect: old,
-                ifRevision: revision
+                ifRevision: revision,
+                ephemeral: invocation.has("--ephemeral") ? true : nil
             )
             do {
-                return try invocation.run(request) { (written: WrittenValue) in
-                    Style.dim("revision ") + written.revision.shown
-                }
+                return try set(request, invocation)
             } catch {
                 guard invocation.has("--if-absent"), error.code == "conflict" else { throw error }
                 var failure = error
@@ -78,6 +84,41 @@ enum ValuesCommand {
                 throw failure
             }
         }
+    }
+
+    private static func get(_ key: String, _ invocation: Invocation) throws(Failure) -> Int32 {
+        let request: Request = .getValue(
+            key: key,
+            session: invocation.value("--session"),
+            local: invocation.has("--local")
+        )
+        let (value, json): (ValueInfo, String)
+        do {
+            let reply: ControlReply = try invocation.ask(request)
+            (value, json) = (try reply.decode(), reply.json)
+        } catch {
+            guard error.code == "noValue", let text = invocation.value("--default") else {
+                throw error
+            }
+            value = ValueInfo(importing: key, value: text, encoding: nil)
+            json = JSON(encoding: value).description
+        }
+        if invocation.wantsJSON {
+            Terminal.print(json)
+        } else {
+            show(value, terminator: invocation.has("--no-newline") ? "" : "\n")
+        }
+        return ExitCode.success
+    }
+
+    /// Writes a value; for an ephemeral one, it then keeps the connection until a signal or the node's end.
+    private static func set(_ request: Request, _ invocation: Invocation) throws(Failure) -> Int32 {
+        let client: ControlClient = try invocation.connect()
+        try invocation.show(client.ask(request)) { (written: WrittenValue) in
+            Style.dim("revision ") + written.revision.shown
+        }
+        while invocation.has("--ephemeral") { _ = try client.nextEvent(within: .seconds(3600)) }
+        return ExitCode.success
     }
 
     /// Writes a value: escaped to a terminal, and byte for byte to anything else.
@@ -131,16 +172,33 @@ enum ValuesCommand {
         key: String?
     ) throws(Failure) -> Int32 {
         let client = try invocation.connect()
-        try client.ask(.subscribe(topic: "values", session: session, key: key))
+        let initial: Bool? = invocation.has("--initial") ? true : nil
+        let reply: ControlReply = try client.ask(
+            .subscribe(
+                topic: "values",
+                session: session,
+                key: key,
+                prefix: invocation.value("--prefix"),
+                initial: initial
+            )
+        )
+        for value in initial == nil ? [] : try reply.decode(ValueList.self).values {
+            let event: JSON = .object(
+                [JSON.Member("event", "value")] + (JSON(encoding: value).members ?? [])
+            )
+            Terminal.print(invocation.wantsJSON ? event.description : line(for: value))
+        }
         while true {
             if let signal = Signals.take() { return Signals.exitCode(signal) }
             guard let event = try client.nextEvent(within: .milliseconds(100)) else { continue }
             if let error = event.header.error { throw error }
-            try invocation.show(event) { (change: ValueInfo) in
-                let key: String = Style.bold(change.key.printable)
-                guard let value = change.value else { return "\(key) \(Style.dim("deleted"))" }
-                return "\(key) \(value.printable)  \(Style.dim(change.revision.shown))"
-            }
+            try invocation.show(event, line)
         }
+    }
+
+    private static func line(for change: ValueInfo) -> String {
+        let key: String = Style.bold(change.key.printable)
+        guard let value = change.value else { return "\(key) \(Style.dim("deleted"))" }
+        return "\(key) \(value.printable)  \(Style.dim(change.revision.shown))"
     }
 }

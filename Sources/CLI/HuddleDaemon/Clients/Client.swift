@@ -56,11 +56,11 @@ package actor Client: LoopActor {
         for waiter in exchange(&drainWaiters, with: []) { waiter.resume() }
     }
 
-    /// Cancels everything that runs for this client.
-    package func close() {
+    /// Cancels everything that runs for this client; `hasHungUp` is `false` if the daemon has ended the connection.
+    package func close(hasHungUp: Bool) {
         isClosed = true
         for entry in tasks { entry.task.cancel() }
-        router.assumeIsolated { $0.close(self) }
+        router.assumeIsolated { $0.close(self, hasHungUp: hasHungUp) }
         didDrain()
     }
 
@@ -129,7 +129,7 @@ package actor Client: LoopActor {
 
     private func start(_ request: Request, tag: RequestTag) {
         let writes: [Task<Void, Never>] =
-            request.readsCurrentValues ? tasks.filter(\.writesValues).map(\.task) : []
+            request.followsWrites ? tasks.filter(\.writesValues).map(\.task) : []
         lastNumber += 1
         queue.acquire(.all)
         if let hold = request.holdUntilAnswered { queue.acquire(hold) }

@@ -2,7 +2,9 @@
 extension Request {
     var scope: RequestScope {
         switch self {
-        case .status, .peers, .setFault, .removeFault, .clearFaults, .listFaults: .node
+        case .status, .peers, .setFault, .removeFault, .clearFaults, .listFaults,
+            .checkLock(_, nil), .checkLock(_, false):
+            .node
         default: .room
         }
     }
@@ -24,10 +26,12 @@ extension Request {
         }
     }
 
-    /// Whether it asks the room for current values, which must include the connection's earlier writes.
-    var readsCurrentValues: Bool {
+    /// Whether it must wait for the connection's earlier writes: to read them, or to pass them on with a lock.
+    var followsWrites: Bool {
         switch self {
-        case .getValue(_, _, let local), .listValues(_, let local): local != true
+        case .getValue(_, _, let local), .listValues(_, let local, _): local != true
+        case .checkLock(_, let confirm): confirm == true
+        case .releaseLock: true
         default: readsBeforeWriting
         }
     }

@@ -13,6 +13,7 @@ actor RequestRouter: LoopActor {
     /// Created by the first request that needs them.
     private var (publisher, subscriptions): (Publisher?, SubscriptionTable?)
     private let watches: ValueWatches
+    private let leases: ClientLeases
     /// The parts of a `values.import` so far.
     private var importBatch: ImportBatch = ImportBatch()
     /// The chat's history, which must follow the response to its subscription.
@@ -23,12 +24,14 @@ actor RequestRouter: LoopActor {
     init(_ services: Services, onDown: @escaping @Sendable () -> Void) {
         (self.services, self.onDown, loop) = (services, onDown, services.node.loop)
         watches = ValueWatches(node: services.node, rooms: services.rooms)
+        leases = ClientLeases(node: services.node)
     }
 
-    func close(_ client: Client) {
+    func close(_ client: Client, hasHungUp: Bool) {
         publisher.take()?.assumeIsolated { $0.close() }
         subscriptions.take()?.assumeIsolated { $0.close() }
         watches.assumeIsolated { $0.close() }
+        leases.assumeIsolated { $0.close(hasHungUp: hasHungUp) }
         services.collectors.assumeIsolated { $0.close(for: client) }
         services.events.assumeIsolated { $0.remove(client) }
     }
@@ -43,7 +46,8 @@ actor RequestRouter: LoopActor {
                     node: node,
                     names: services.names,
                     sessions: services.sessions,
-                    gaps: services.gaps
+                    gaps: services.gaps,
+                    bus: services.bus
                 )
             publisher?.assumeIsolated { $0.publish(request, tag: tag) }
         case .subscription(let request):
@@ -53,7 +57,8 @@ actor RequestRouter: LoopActor {
                     for: client,
                     node: node,
                     sessions: services.sessions,
-                    gaps: services.gaps
+                    gaps: services.gaps,
+                    bus: services.bus
                 )
             subscriptions?.assumeIsolated { $0.handle(request, tag: tag) }
         }
@@ -91,8 +96,20 @@ actor RequestRouter: LoopActor {
         case .down:
             defer { onDown() }
             return await rooms.prepareShutdown()
-        case .subscribe(let topic, let session, let key):
-            try await subscribe(client, to: topic, session: session, key: key)
+        case .subscribe("values", let session, let key, let prefix, let initial):
+            let selection: ValueWatches.Selection = .init(
+                session: session,
+                key: key,
+                prefix: prefix
+            )
+            let current: Values = try await values.read(session, isLocal: true)
+            return try await watches.add(
+                selection,
+                of: current,
+                sendsInitial: initial == true,
+                for: client
+            )
+        case .subscribe(let topic, _, _, _, _): try await subscribe(client, to: topic)
 
         case .createRoom(let name):
             return EnteredRoom(room: try await node.createRoom(named: name).name)
@@ -149,18 +166,46 @@ actor RequestRouter: LoopActor {
 
         case .getValue(let key, let session, let local):
             return try await values.get(key, in: session, isLocal: local == true)
-        case .listValues(let session, let local):
-            return try await values.list(in: session, isLocal: local == true)
+        case .listValues(let session, let local, let prefix):
+            return try await values.list(in: session, isLocal: local == true, prefix: prefix ?? "")
         case .importValues(let part, let session, let replace, let more):
             guard let batch = try collect(part, isLast: more != true) else { break }
             return try await values.apply(batch, in: session, replacing: replace == true, client)
-        case .setValue(let key, let text, let session, let absent, let old, let revision, let code):
+        case .setValue(
+            let key,
+            let text,
+            let session,
+            let absent,
+            let old,
+            let revision,
+            let code,
+            let ephemeral
+        ):
             let bytes: [UInt8] = try ValueInfo.bytes(of: text, encoding: code)
             let expected: Values.Expectation = try .init(absent, old, revision)
-            return try await values.set(key, to: bytes, in: session, if: expected, client)
+            let owner: Values.Owner? = ephemeral == true ? leases.owner : nil
+            return try await values.set(
+                key,
+                to: bytes,
+                in: session,
+                if: expected,
+                ownedBy: owner,
+                client
+            )
         case .deleteValue(let key, let session, let absent, let old, let revision):
             let expected: Values.Expectation = try .init(absent, old, revision)
             return try await values.delete(key, in: session, if: expected, client)
+        case .acquireLock(let name, let session, let milliseconds):
+            let scope: Session = try await values.lockScope(session, client)
+            return try await leases.acquire(
+                name,
+                in: scope,
+                timeout: milliseconds.map { .milliseconds($0) },
+                for: client
+            )
+        case .checkLock(let number, let confirm):
+            return try await leases.check(number, confirming: confirm == true)
+        case .releaseLock(let number): try await leases.release(number)
         case .listConflicts(let session, let local):
             return try await services.conflicts.list(session, local)
         case .acknowledgeConflict(let key, let about, let session, let local):
@@ -195,16 +240,7 @@ actor RequestRouter: LoopActor {
         return nil
     }
 
-    private func subscribe(
-        _ client: Client,
-        to name: String,
-        session: String?,
-        key: String?
-    ) async throws {
-        guard name != "values" else {
-            let values: Values = try await services.values.read(session, isLocal: true)
-            return try await watches.add(values, session: session, key: key, for: client)
-        }
+    private func subscribe(_ client: Client, to name: String) async throws {
         guard let topic = EventBus.Topic(rawValue: name) else {
             throw ControlFailure.request(
                 "unknown topic '\(name)'; use chat, invites, notices, room or values"

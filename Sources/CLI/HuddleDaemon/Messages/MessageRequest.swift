@@ -19,8 +19,17 @@ package enum MessageRequest: Sendable {
         let mode: DeliveryMode
         /// Whether the client confirms its messages, rather than the socket by taking them.
         let acknowledges: Bool
+        /// Whether it also gets what other clients of this node publish.
+        let isLocal: Bool
 
-        package init(session: String, channel: String, mode: DeliveryMode, acknowledges: Bool) {
+        package init(
+            session: String,
+            channel: String,
+            mode: DeliveryMode,
+            acknowledges: Bool,
+            isLocal: Bool
+        ) {
+            self.isLocal = isLocal
             (self.session, self.channel, self.mode) = (session, channel, mode)
             self.acknowledges = acknowledges && mode == .reliable
         }

@@ -43,6 +43,8 @@ actor Publisher: LoopActor {
         var decided: [NodeID] = []
         /// Its session and the node's number for it, once it is sent.
         var sent: (session: Session, number: UInt64)?
+        /// Its way to the readers on this node, if there are any.
+        var local: LocalDelivery?
 
         var isAddressed: Bool { request.to != nil }
         var channel: String { request.publication.channel }
@@ -57,6 +59,7 @@ actor Publisher: LoopActor {
     private let names: NameService
     private let sessions: SessionService
     private let gaps: GapService
+    private let bus: LocalBus
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
     /// The sessions that this client has named.
@@ -75,10 +78,11 @@ actor Publisher: LoopActor {
         node: Node,
         names: NameService,
         sessions: SessionService,
-        gaps: GapService
+        gaps: GapService,
+        bus: LocalBus
     ) {
         (self.client, self.node, loop) = (client, node, node.loop)
-        (self.names, self.sessions, self.gaps) = (names, sessions, gaps)
+        (self.names, self.sessions, self.gaps, self.bus) = (names, sessions, gaps, bus)
     }
 
     func publish(_ request: MessageRequest.Publish, tag: RequestTag) {
@@ -114,8 +118,12 @@ actor Publisher: LoopActor {
         Task {
             // Acceptance is reported at the end of the node's turn.
             await loop.sleep(for: .milliseconds(10))
-            guard entries.values.contains(where: { $0.sent?.number == publication && $0.bytes > 0 })
+            guard
+                let entry = entries.values.first(where: {
+                    $0.sent?.number == publication && $0.bytes > 0
+                })
             else { return }
+            await entry.local?.withdraw()
             await Publication.withdraw(publication, on: node)
         }
     }
@@ -149,13 +157,38 @@ actor Publisher: LoopActor {
         if keys == nil, given.mode == .reliable {
             gaps.assumeIsolated { $0.noteBroadcast(in: session, on: given.channel) }
         }
+        let local: LocalDelivery? = deliverLocally(publication, number: number, in: session)
         let sent: UInt64 = node.assumeIsolated { [publication] node in
             publication.send(in: session, on: node) { event in
-                self.assumeIsolated { $0.handle(event, of: number) }
+                guard let local else { return self.assumeIsolated { $0.handle(event, of: number) } }
+                local.assumeIsolated { $0.forward(event) }
             }
         }
         entries[number]?.sent = (session, sent)
+        entries[number]?.local = local
         if isClosed { withdrawIfWaiting(sent) }
+    }
+
+    private func deliverLocally(
+        _ publication: Publication,
+        number: Int,
+        in session: Session
+    ) -> LocalDelivery? {
+        let inboxes: [LocalInbox] = bus.assumeIsolated {
+            $0.inboxes(for: publication, in: session, from: client)
+        }
+        guard !inboxes.isEmpty, let sender = node.assumeIsolated({ $0.ownParticipant(in: session) })
+        else { return nil }
+        let delivery: LocalDelivery = LocalDelivery(
+            of: publication,
+            from: sender,
+            to: inboxes,
+            on: loop
+        ) { event in
+            self.assumeIsolated { $0.handle(event, of: number) }
+        }
+        delivery.assumeIsolated { $0.start(publication) }
+        return delivery
     }
 
     private func handle(_ event: Publication.Event, of number: Int) {

@@ -15,8 +15,9 @@ actor SubscriptionTable: LoopActor {
         var publishers: KnownPublishers = KnownPublishers()
         /// Whether no message has followed its last `gap`.
         var isInGap: Bool = false
-        /// The messages that the client has not acknowledged, of earlier feeds and of this one.
-        var unacknowledged: (earlier: Int, current: Int) = (0, 0)
+        var unacknowledged: UnconfirmedMessages = UnconfirmedMessages()
+        /// What other clients of this node publish, if the client has asked for that.
+        var inbox: LocalInbox?
 
         init(number: Int, request: MessageRequest.Source, feed: MessageFeed, start: Instant) {
             (self.number, self.request, self.feed, self.start) = (number, request, feed, start)
@@ -32,14 +33,16 @@ actor SubscriptionTable: LoopActor {
     private let node: Node
     private let sessions: SessionService
     private let gaps: GapService
+    private let bus: LocalBus
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
     private var isClosed: Bool = false
 
     private var link: any ClientLink { client.link }
 
-    init(for client: Client, node: Node, sessions: SessionService, gaps: GapService) {
-        self.gaps = gaps
+    init(for client: Client, node: Node, sessions: SessionService, gaps: GapService, bus: LocalBus)
+    {
+        (self.gaps, self.bus) = (gaps, bus)
         (self.client, self.node, self.sessions, loop) = (client, node, sessions, node.loop)
     }
 
@@ -55,7 +58,7 @@ actor SubscriptionTable: LoopActor {
         case .acknowledge(let number, let count):
             guard (1..<lastNumber + 1).contains(number) else { return refuse(number, tag: tag) }
             if let entry = entries[number], entry.request.acknowledges,
-                !acknowledge(count, of: entry)
+                !entry.unacknowledged.confirm(count)
             {
                 let message: String = "'count' exceeds the messages that have not been acknowledged"
                 return link.send(.failure(tag, .request(message)))
@@ -77,19 +80,15 @@ actor SubscriptionTable: LoopActor {
         guard let entry = entries.removeValue(forKey: number) else { return false }
         entry.task?.cancel()
         entry.feed.close()
+        if let inbox = entry.inbox {
+            bus.assumeIsolated { $0.remove(inbox) }
+            inbox.assumeIsolated { $0.close() }
+        }
         return true
     }
 
     private func refuse(_ number: Int, tag: RequestTag) {
         link.send(.failure(tag, .request("this connection has no subscription \(number)")))
-    }
-
-    private func acknowledge(_ count: Int, of entry: Entry) -> Bool {
-        let (earlier, current): (Int, Int) = entry.unacknowledged
-        guard count <= earlier + current else { return false }
-        entry.feed.confirm(max(count - earlier, 0))
-        entry.unacknowledged = (max(earlier - count, 0), current - max(count - earlier, 0))
-        return true
     }
 
     private func open(_ source: MessageRequest.Source, tag: RequestTag) async {
@@ -109,6 +108,7 @@ actor SubscriptionTable: LoopActor {
             )
             entries[entry.number] = entry
             entry.task = Task { await self.serve(entry, in: session) }
+            if source.isLocal { openInbox(for: entry, in: session) }
             link.send(.response(tag, ["subscription": entry.number]))
             if !use.isAnnounced { announceLoss(in: entry.number) }
         } catch {
@@ -142,7 +142,6 @@ actor SubscriptionTable: LoopActor {
                 return await sessions.leases.release(next)
             }
             exchange(&entry.feed, with: feed).close()
-            entry.unacknowledged = (entry.unacknowledged.earlier + entry.unacknowledged.current, 0)
             session = next
             announceGap(in: entry)
         }
@@ -210,20 +209,50 @@ actor SubscriptionTable: LoopActor {
             for message in messages where exchange(&sender, with: message.from) != message.from {
                 entry.publishers.note(message.from)
             }
-            link.send(
-                .messages(
-                    messages,
-                    subscription: entry.number,
-                    areAwaited: areAwaited && entry.request.acknowledges
-                )
-            )
-            if entry.request.acknowledges {
-                entry.unacknowledged.current += messages.count
-                continue
-            }
-            if !link.isDrained { await client.waitUntilDrained() }
-            if !link.isOver { feed.confirm(messages.count) }
+            await send(messages, areAwaited: areAwaited, in: entry, confirm: feed.confirm)
         }
+    }
+
+    private func openInbox(for entry: Entry, in session: Session) {
+        let inbox: LocalInbox = LocalInbox(on: loop)
+        let topic: LocalBus.Topic = LocalBus.Topic(
+            session,
+            entry.request.channel,
+            entry.request.mode
+        )
+        entry.inbox = inbox
+        bus.assumeIsolated { $0.add(inbox, of: client, for: topic) }
+        Task {
+            for await _ in inbox.changes() { await push(inbox, to: entry) }
+        }
+    }
+
+    private func push(_ inbox: LocalInbox, to entry: Entry) async {
+        while true {
+            while !link.isDrained, !isClosed { await client.waitUntilDrained() }
+            guard let (messages, areAwaited) = await inbox.take() else { return }
+            await send(messages, areAwaited: areAwaited, in: entry) { count in
+                inbox.assumeIsolated { $0.confirm(count) }
+            }
+        }
+    }
+
+    /// Sends messages, and calls `confirm` as the client acknowledges them, or else when its socket has them.
+    private func send(
+        _ messages: [Message],
+        areAwaited: Bool,
+        in entry: Entry,
+        confirm: @escaping (Int) -> Void
+    ) async {
+        let acknowledges: Bool = entry.request.acknowledges
+        link.send(
+            .messages(messages, subscription: entry.number, areAwaited: areAwaited && acknowledges)
+        )
+        guard !acknowledges else {
+            return entry.unacknowledged.append(messages.count, confirm: confirm)
+        }
+        if !link.isDrained { await client.waitUntilDrained() }
+        if !link.isOver { confirm(messages.count) }
     }
 }
 

@@ -6,7 +6,13 @@ package import HuddleMeasurement
 /// Fields of type `JSON` accept any value; the server ignores one that it cannot use.
 package enum Request: Encodable, Sendable {
     case status, peers, sessions, down
-    case subscribe(topic: String, session: String? = nil, key: String? = nil)
+    case subscribe(
+        topic: String,
+        session: String? = nil,
+        key: String? = nil,
+        prefix: String? = nil,
+        initial: Bool? = nil
+    )
     case createRoom(name: String)
     case joinRoom(target: String, at: String? = nil, addresses: [String]? = nil)
     case dialMembers(addresses: [String])
@@ -35,7 +41,7 @@ package enum Request: Encodable, Sendable {
     case removeFile(file: String)
     case listFiles(ids: [String]? = nil)
     case getValue(key: String, session: String? = nil, local: Bool? = nil)
-    case listValues(session: String?, local: Bool?)
+    case listValues(session: String?, local: Bool?, prefix: String? = nil)
     case importValues(
         values: [ValueInfo],
         session: String? = nil,
@@ -49,7 +55,8 @@ package enum Request: Encodable, Sendable {
         ifAbsent: Bool? = nil,
         expect: String? = nil,
         ifRevision: String? = nil,
-        encoding: String? = nil
+        encoding: String? = nil,
+        ephemeral: Bool? = nil
     )
     case deleteValue(
         key: String,
@@ -58,6 +65,9 @@ package enum Request: Encodable, Sendable {
         expect: String?,
         ifRevision: String?
     )
+    case acquireLock(name: String, session: String? = nil, timeoutMilliseconds: Int? = nil)
+    case checkLock(lock: Int, confirm: Bool? = nil)
+    case releaseLock(lock: Int)
     case listConflicts(session: String?, local: Bool?)
     case acknowledgeConflict(key: String?, about: String?, session: String?, local: Bool?)
     case answerNotice(number: JSON?, isAccepted: Bool?)
@@ -108,6 +118,9 @@ package enum Request: Encodable, Sendable {
         case importValues = "values.import"
         case setValue = "values.set"
         case deleteValue = "values.delete"
+        case acquireLock = "lock.acquire"
+        case checkLock = "lock.check"
+        case releaseLock = "lock.release"
         case listConflicts = "values.conflicts"
         case acknowledgeConflict = "values.acknowledge"
         case listNotices = "notices.list"

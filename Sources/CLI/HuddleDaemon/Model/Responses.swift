@@ -95,6 +95,8 @@ package struct ValueInfo: Codable, Sendable {
     /// `hex` if the value is not UTF-8.
     package var encoding: String?
     package var revision: String?
+    /// Present if the value ends with its owner.
+    package var isEphemeral: Bool?
 }
 
 /// The response to the last request of a `values.import`.

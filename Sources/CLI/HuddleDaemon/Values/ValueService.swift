@@ -19,9 +19,11 @@ struct ValueService: Sendable {
         return ValueInfo(key, value)
     }
 
-    func list(in session: String?, isLocal: Bool) async throws -> ValueList {
+    func list(in session: String?, isLocal: Bool, prefix: String) async throws -> ValueList {
         ValueList(
-            values: try await read(session, isLocal: isLocal).all.map {
+            values: try await read(session, isLocal: isLocal).all.filter {
+                $0.key.utf8.starts(with: prefix.utf8)
+            }.map {
                 ValueInfo($0.key, $0.value)
             }
         )
@@ -32,10 +34,16 @@ struct ValueService: Sendable {
         to bytes: [UInt8],
         in session: String?,
         if expected: Values.Expectation,
+        ownedBy owner: Values.Owner?,
         _ client: Client
     ) async throws -> WrittenValue {
         let values: Values = try await join(session, client)
-        let revision: Revision = try await values.set(key, to: bytes, if: expected)
+        let revision: Revision =
+            if let owner {
+                try await values.set(key, to: bytes, if: expected, ownedBy: owner)
+            } else {
+                try await values.set(key, to: bytes, if: expected)
+            }
         return WrittenValue(key: key, revision: revision.description)
     }
 
@@ -65,7 +73,8 @@ struct ValueService: Sendable {
         var others: [String] = []
         if replacing {
             try await node.catchUp()
-            others = await values.all.map(\.key).filter { !batch.contains($0) }
+            others = await values.all.filter { !$0.value.isEphemeral && !batch.contains($0.key) }
+                .map(\.key)
         }
         let revision: Revision = try await values.apply(others.map { ($0, nil) } + batch.edits)
         return ImportedValues(
@@ -73,6 +82,12 @@ struct ValueService: Sendable {
             deleted: others.count,
             revision: revision.description
         )
+    }
+
+    /// Returns the session whose locks a request means; the room's need no join, so a request can wait for a quorum.
+    func lockScope(_ name: String?, _ client: Client) async throws -> Session {
+        guard let name, name != "room" else { return try await node.requireRoom().shared }
+        return try await client.holding(.room) { try await sessions.join(name) }
     }
 
     /// A session's values, after joining it as a writer must; `starting` starts a missing one.
@@ -124,7 +139,8 @@ extension ValueInfo {
             key: key,
             value: hex ?? value?.text,
             encoding: hex == nil ? nil : "hex",
-            revision: value?.revision.description
+            revision: value?.revision.description,
+            isEphemeral: value?.isEphemeral == true ? true : nil
         )
     }
 

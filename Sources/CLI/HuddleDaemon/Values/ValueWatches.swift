@@ -4,6 +4,15 @@ import MeshWire
 
 /// One client's subscriptions to values.
 actor ValueWatches: LoopActor {
+    /// The values that a client has asked for, in its own words.
+    struct Selection: Sendable {
+        let (session, key, prefix): (String?, String?, String?)
+
+        func contains(_ change: ValueChange) -> Bool {
+            (key == nil || change.key == key) && change.key.utf8.starts(with: (prefix ?? "").utf8)
+        }
+    }
+
     nonisolated let loop: EventLoop
     private let node: Node
     private let rooms: RoomService
@@ -15,10 +24,16 @@ actor ValueWatches: LoopActor {
         (self.node, self.rooms, loop) = (node, rooms, node.loop)
     }
 
-    /// Sends the changes of `key`, or of all keys; `session` is the name that the client has used.
-    func add(_ values: Values, session: String?, key: String?, for client: Client) async throws {
-        let changes: MailboxSequence<ValueChange> = await values.changes()
-        guard !isClosed else { return }
+    /// Sends the changes from now on; with `sendsInitial`, the response has the values from which they start.
+    func add(
+        _ selection: Selection,
+        of values: Values,
+        sendsInitial: Bool,
+        for client: Client
+    ) async throws -> ValueList? {
+        let changes: MailboxSequence<ValueChange> =
+            sendsInitial ? await values.replay() : await values.changes()
+        guard !isClosed else { return nil }
         guard tasks.count < ControlMessage.pendingMaximum else {
             throw ControlFailure(
                 "tooMany",
@@ -26,11 +41,13 @@ actor ValueWatches: LoopActor {
                 hint: "subscribe without a key to receive all of them"
             )
         }
+        let initial: [ValueChange] = sendsInitial ? changes.drain().filter(selection.contains) : []
         lastNumber += 1
         tasks[lastNumber] = Task { [lastNumber] in
-            await follow(changes, session: session, key: key, on: client.link)
+            await follow(changes, selection, on: client.link)
             tasks[lastNumber] = nil
         }
+        return sendsInitial ? ValueList(values: initial.map { ValueInfo($0.key, $0.value) }) : nil
     }
 
     func close() {
@@ -41,22 +58,29 @@ actor ValueWatches: LoopActor {
     /// A watch of the room's values continues in the room that replaces an unused one.
     private func follow(
         _ first: MailboxSequence<ValueChange>,
-        session: String?,
-        key: String?,
+        _ selection: Selection,
         on link: any ClientLink
     ) async {
         var next: MailboxSequence<ValueChange>? = first
         while let changes = next {
-            for await change in changes where key == nil || change.key == key {
+            for await change in changes where selection.contains(change) {
                 link.send(.event(.value, ValueInfo(change.key, change.value)))
             }
-            guard session ?? "room" == "room" else { break }
+            guard selection.session ?? "room" == "room" else { break }
             next = await rooms.replacement()?.shared.values.replay()
         }
         guard !isClosed, await !node.isStopped else { return }
         let failure: ControlFailure = await node.endOfSessionFailure
         link.send(
-            .event(.ended, EndEvent(topic: "values", session: session, key: key, error: failure))
+            .event(
+                .ended,
+                EndEvent(
+                    topic: "values",
+                    session: selection.session,
+                    key: selection.key,
+                    error: failure
+                )
+            )
         )
     }
 }

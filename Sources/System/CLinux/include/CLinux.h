@@ -34,6 +34,13 @@ int linux_is_dumpable(void);
 /// Answers its process id once the program runs, or why it does not.
 int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_bytes,
                 const uint8_t *environment, int64_t environment_bytes, int connection, bool prints);
+/// Starts a program from `PATH` as a shell does: in the caller's process group, with its open descriptors.
+///
+/// The words are as for `linux_spawn`. Unless `death_signal` is zero, the program gets it when the calling *thread* ends.
+int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
+                         int64_t environment_bytes, int death_signal);
+/// PR_SET_CHILD_SUBREAPER: descendants whose parents end become this process's children.
+int linux_adopt_orphans(void);
 /// Takes the status of a child that has ended (waitpid): 1, and 0 while it runs.
 int linux_reap(int process, int *status);
 int linux_kill(int process, int signal);

@@ -1,0 +1,23 @@
+import CLinux
+
+/// Starts children that share this process's terminal, and keeps their descendants below it.
+package enum ProcessTree {
+    /// Starts a program from `PATH` with this process's group and descriptors.
+    ///
+    /// Unless `deathSignal` is zero, the program gets it when the calling thread ends. Returns its process ID, or a
+    /// negated `errno`.
+    package static func spawn(
+        _ arguments: [[UInt8]],
+        environment: [[UInt8]],
+        deathSignal: Int32
+    ) -> Int32 {
+        spawnAttached(
+            arguments: arguments.flatMap { $0 + [0] },
+            environment: environment.flatMap { $0 + [0] },
+            deathSignal: deathSignal
+        )
+    }
+
+    /// Makes this process the parent of every descendant whose own parent ends.
+    package static func adoptOrphans() { _ = linux_adopt_orphans() }
+}
