@@ -23,6 +23,13 @@ class Conflict(HuddleError):
 class NotDelivered(HuddleError):
     """A member that a message was addressed to did not confirm it; `details` is the `Receipt`."""
 
+    @classmethod
+    def of(cls, receipt: Any) -> NotDelivered:
+        """Returns the error that names the members who missed a message."""
+        missed = ", ".join(f"{name} ({outcome})" for name, outcome in receipt.missed.items())
+        return cls("notDelivered", f"not delivered to {missed}",
+                   "check that the member runs and subscribes to the channel", receipt)
+
 
 class Timeout(HuddleError, TimeoutError):
     """Nothing arrived in time; a request may still take effect."""

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from .connection import Connection, Line, deadline_after
@@ -66,7 +66,9 @@ class LocalNode(Node):
             self._process.kill()
             self._process.wait()
         if hasattr(self, "_connection"):
-            self.close()
+            # Messages that were posted to a killed node are lost by design.
+            with suppress(HuddleError):
+                self.close()
         self.is_paused = False
 
     def restart(self) -> None:

@@ -14,6 +14,8 @@ from .connection import Connection, Input, Line, deadline_after
 from .errors import Disconnected, Timeout, from_response
 
 Lane = Literal["reliable", "fast"]
+#: The most bytes and messages of one request.
+MESSAGE_LIMIT, BATCH_LIMIT = (16 << 20) - 17, 4096
 #: The seconds for which closing waits for a stopped node to take the last confirmation.
 CLOSE_TIMEOUT = 5
 
@@ -59,7 +61,8 @@ class Subscription:
     than because of an exception.
     """
 
-    def __init__(self, path: str, channel: str, session: str | None, lane: Lane, timeout: float) -> None:
+    def __init__(self, path: str, channel: str, session: str | None, lane: Lane, timeout: float,
+                 local: bool = False) -> None:
         self._connection = Connection(path)
         #: The message that the program is working on: the input after it, and whether its sender waits.
         self._current: tuple[Input, bool] | None = None
@@ -68,7 +71,8 @@ class Subscription:
         self._confirmed = 0
         #: How often the subscription has been told that messages may be missing.
         self.gaps = 0
-        request = {"op": "messages.subscribe", "channel": channel, "session": session, "lane": lane}
+        request = {"op": "messages.subscribe", "channel": channel, "session": session, "lane": lane,
+                   "local": local or None}
         try:
             response = self._connection.request({**request, "acknowledge": True}, (), deadline_after(timeout))
         except BaseException:

@@ -11,12 +11,11 @@ from contextlib import suppress
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar, Union
 
 from .connection import Connection, Line, default_path, deadline_after
-from .errors import HuddleError, NotDelivered, Timeout
-from .messages import Lane, Receipt, Subscription
+from .errors import Disconnected, HuddleError, NotDelivered, Timeout
+from .locks import Lock
+from .messages import BATCH_LIMIT, MESSAGE_LIMIT, Lane, Receipt, Subscription
+from .outbox import Outbox, Route
 from .values import Values
-
-MESSAGE_LIMIT = (16 << 20) - 17
-BATCH_LIMIT = 4096
 
 
 class Member(NamedTuple):
@@ -59,6 +58,7 @@ class Node:
         self.values = Values(self.request, self.path, None)
         self._lock = threading.RLock()
         self._connection = Connection(self.path)
+        self._outbox: Outbox | None = None
 
     def request(self, op: str, **fields: Any) -> Line:
         """Performs any operation of the control socket, and returns its response."""
@@ -80,18 +80,29 @@ class Node:
         """Returns the values of another session."""
         return Values(self.request, self.path, session)
 
-    def subscribe(self, channel: str, *, session: str | None = None, lane: Lane = "reliable") -> Subscription:
-        """Starts to receive what other members send on a channel."""
-        return Subscription(self.path, channel, session, lane, self.timeout)
+    def lock(self, name: str, *, session: str | None = None, timeout: float | None = None) -> Lock:
+        """Waits for a lock, and raises `Timeout` if it is still taken after `timeout` seconds."""
+        try:
+            return Lock(self.path, name, session, timeout)
+        except HuddleError as error:
+            if error.code == "timedOut":
+                raise Timeout(*error.args) from None
+            raise
+
+    def subscribe(self, channel: str, *, session: str | None = None, lane: Lane = "reliable",
+                  local: bool = False) -> Subscription:
+        """Starts to receive what other members send on a channel; with `local`, also what this node sends."""
+        return Subscription(self.path, channel, session, lane, self.timeout, local)
 
     def publish(self, channel: str, *payloads: bytes | str, to: Peers | None = None,
                 session: str | None = None, lane: Lane = "reliable", confirm: Confirmation | None = None,
-                timeout: float | None = None) -> Receipt:
+                timeout: float | None = None, key: int | None = None, latest: bool = False) -> Receipt:
         """Sends one or more messages to the channel's subscribers on other members.
 
         It returns when they are "delivered" to the subscribers' nodes, or as `confirm` says: "accepted"
         by this node, with an empty receipt, or "processed" by the subscribers. It raises `NotDelivered`
-        if a member in `to` misses one. The fast lane confirms nothing.
+        if a member in `to` misses one. The fast lane confirms nothing. There, a message with a `key` never
+        arrives after a newer one with that key, and with `latest` the last one arrives for certain.
         """
         data = [item.encode() if isinstance(item, str) else memoryview(item).tobytes() for item in payloads]
         lengths = [len(payload) for payload in data]
@@ -99,13 +110,34 @@ class Node:
             raise HuddleError("tooLarge", f"one call sends at most {BATCH_LIMIT} messages and "
                               f"{MESSAGE_LIMIT} bytes", "use several calls")
         request = {"op": "messages.publish", "channel": channel, "length": lengths, "to": _names(to),
-                   "session": session, "lane": lane, "confirm": confirm}
+                   "session": session, "lane": lane, "confirm": confirm, "key": key, "latest": latest or None}
+        if self._outbox and self._outbox.is_usable:
+            self._outbox.wait(deadline_after(timeout))
         receipt = Receipt.parse(self._ask(request, data, timeout))
         if to is not None and receipt.missed:
-            missed = ", ".join(f"{name} ({outcome})" for name, outcome in receipt.missed.items())
-            raise NotDelivered("notDelivered", f"not delivered to {missed}",
-                               "check that the member runs and subscribes to the channel", receipt)
+            raise NotDelivered.of(receipt)
         return receipt
+
+    def post(self, channel: str, payload: bytes | str, *, to: Peers | None = None,
+             session: str | None = None, lane: Lane = "reliable") -> None:
+        """Queues a message, which a thread sends at once; it waits only while 4 MiB are queued.
+
+        The failure of an earlier message is raised here, without queuing this one, or by `flush`.
+        """
+        if type(payload) is not bytes:
+            payload = payload.encode() if isinstance(payload, str) else memoryview(payload).tobytes()
+        if len(payload) > MESSAGE_LIMIT:
+            raise HuddleError("tooLarge", f"a message has at most {MESSAGE_LIMIT} bytes", "split it")
+        outbox = self._outbox
+        if outbox is None or not outbox.is_usable:
+            outbox = self._take_turn(self._open_outbox, deadline_after(self.timeout))
+        names = _names(to)
+        outbox.post(Route(channel, None if names is None else tuple(names), session, lane), payload)
+
+    def flush(self, timeout: float | None = None) -> None:
+        """Waits until the posted messages are delivered, as `publish` would, and raises the first failure."""
+        if self._outbox and self._outbox.is_usable:
+            self._outbox.flush(deadline_after(timeout))
 
     def undelivered(self) -> list[Receipt]:
         """Returns the newest 4,096 failures since the last call, of messages whose `publish` had returned."""
@@ -142,14 +174,26 @@ class Node:
         self.request("fault.clear")
 
     def close(self) -> None:
-        """Closes this connection; the node and the subscriptions go on."""
-        self._connection.close()
+        """Flushes and closes this connection, with its ephemeral values; subscriptions and locks go on."""
+        outbox, self._outbox = self._outbox, None
+        try:
+            if outbox and outbox.owner == os.getpid():
+                outbox.close()
+        finally:
+            self._connection.close()
 
     def __enter__(self) -> Node:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _open_outbox(self, connection: Connection) -> Outbox:
+        if connection.is_closed:
+            raise Disconnected("closed", "this program has closed the connection")
+        if self._outbox is None or not self._outbox.is_usable:
+            self._outbox = Outbox(self.path, self.timeout)
+        return self._outbox
 
     def _ask(self, request: Line, payloads: Sequence[bytes], timeout: float | None) -> Line:
         deadline = deadline_after(timeout)

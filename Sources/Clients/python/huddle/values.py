@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
@@ -27,22 +28,25 @@ def _parse(line: Line) -> Value:
 
 
 class Watch:
-    """The changes of values from the moment of its creation."""
+    """The changes of values from the moment of its creation; with `initial`, the values by then first."""
 
-    def __init__(self, path: str, session: str | None, key: str | None) -> None:
+    def __init__(self, path: str, session: str | None, key: str | None, prefix: str | None = None,
+                 initial: bool = False) -> None:
         self._connection = Connection(path)
         self._is_in_use = False
-        self._connection.request({"op": "subscribe", "topic": "values", "session": session, "key": key},
-                                 deadline=deadline_after(30))
+        request = {"op": "subscribe", "topic": "values", "session": session, "key": key, "prefix": prefix,
+                   "initial": initial or None}
+        response = self._connection.request(request, deadline=deadline_after(30))
+        self._initial: deque[Line] = deque(response.get("values", []))
 
     def receive(self, timeout: float | None = None) -> tuple[str, Value | None]:
         """Returns the next key with its new value, which is `None` after a deletion."""
         self._connection.claim(self._is_in_use)
         self._is_in_use = True
         events = self._connection.events
-        while not events:
+        while not events and not self._initial:
             self._connection.receive(deadline_after(timeout))
-        line = events.pop(next(iter(events)))
+        line = self._initial.popleft() if self._initial else events.pop(next(iter(events)))
         if "error" in line:
             raise from_response(line["error"])
         return line["key"], None if line["value"] is None else _parse(line)
@@ -76,22 +80,26 @@ class Values:
                 return None
             raise
 
-    def all(self, *, local: bool = False) -> dict[str, Value]:
-        """Returns every key with its value."""
-        entries = self._request("values.list", session=self._session, local=local)["values"]
+    def all(self, *, local: bool = False, prefix: str | None = None) -> dict[str, Value]:
+        """Returns every key with its value, or those that begin with `prefix`."""
+        entries = self._request("values.list", session=self._session, local=local, prefix=prefix)["values"]
         return {entry["key"]: _parse(entry) for entry in entries}
 
     def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
-            if_absent: bool = False) -> str:
-        """Writes a value and returns its revision; raises `Conflict` if a condition does not hold."""
+            if_absent: bool = False, ephemeral: bool = False) -> str:
+        """Writes a value and returns its revision; raises `Conflict` if a condition does not hold.
+
+        An `ephemeral` value is deleted when the `Node` closes, and while its node is out of reach.
+        """
         content = {"value": value} if isinstance(value, str) else {"value": value.hex(), "encoding": "hex"}
         return str(self._request("values.set", key=key, session=self._session, ifRevision=if_revision,
-                                 ifAbsent=if_absent or None, **content)["revision"])
+                                 ifAbsent=if_absent or None, ephemeral=ephemeral or None,
+                                 **content)["revision"])
 
     def delete(self, key: str, *, if_revision: str | None = None) -> None:
         """Deletes a value, which must exist."""
         self._request("values.delete", key=key, session=self._session, ifRevision=if_revision)
 
-    def watch(self, key: str | None = None) -> Watch:
-        """Follows the changes of one key, or of all."""
-        return Watch(self._path, self._session, key)
+    def watch(self, key: str | None = None, *, prefix: str | None = None, initial: bool = False) -> Watch:
+        """Follows one key, those with a prefix, or all; with `initial`, it begins with the present values."""
+        return Watch(self._path, self._session, key, prefix, initial)

@@ -1,0 +1,103 @@
+"""Posted messages, and subscribers on the publisher's own node."""
+
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import huddle
+from support import run, start_subscriber
+
+
+def test_posts_leave_without_a_later_call_and_keep_their_order(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("c") as inbox, ThreadPoolExecutor(1) as pool:
+        ada.post("c", "alone")
+        assert inbox.receive(60).text == "alone"
+        received = pool.submit(lambda: [inbox.receive(60).text for _ in range(20_001)])
+        for number in range(20_000):
+            ada.post("c", str(number), to="bob" if number % 1000 == 0 else None)
+        ada.publish("c", "last")
+        ada.flush()
+        assert received.result() == [*map(str, range(20_000)), "last"]
+
+
+def test_a_program_that_ends_sends_what_it_has_posted(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("c") as inbox:
+        program = "import huddle\nnode = huddle.connect()\nfor n in range(100): node.post('c', str(n))"
+        subprocess.run([sys.executable, "-c", program], env=ada.environment, check=True)
+        assert [inbox.receive(60).text for _ in range(100)] == [*map(str, range(100))]
+
+
+def test_each_kind_of_failure_of_a_post_is_raised_once(mesh):
+    ada, _ = mesh.start("ada", "bob")
+    client = huddle.connect(ada.path)
+    client.post("c", "x", to="bob")
+    with pytest.raises(huddle.NotDelivered, match="noSubscriber"):
+        client.flush()
+    client.post("huddle.reserved", "x")
+    with pytest.raises(huddle.HuddleError, match="channel"):
+        client.flush()
+    client.post("c", "nobody listens, and nobody was named")
+    client.flush()
+    ada.pause()
+    client.post("c", "x")
+    with pytest.raises(huddle.Timeout):
+        client.flush(0.1)
+    ada.kill()
+    with pytest.raises(huddle.Disconnected):
+        client.flush()
+    client.close()
+
+
+@pytest.mark.parametrize("is_local", [False, True])
+def test_a_stalled_subscriber_fills_the_queue_and_loses_nothing(mesh, is_local):
+    ada, bob = mesh.start("ada", "bob")
+    with (ada if is_local else bob).subscribe("c", local=is_local) as inbox:
+        client, posted = huddle.connect(ada.path, timeout=1), 0
+        with pytest.raises(huddle.Timeout, match="full"):
+            while posted < 1000:
+                client.post("c", b"%8d" % posted + bytes(200_000))
+                posted += 1
+        assert [int(inbox.receive(60).payload[:8]) for _ in range(posted)] == list(range(posted))
+        client.flush()
+        client.close()
+
+
+def test_a_local_subscriber_is_one_more_recipient(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with ada.subscribe("c", local=True) as own, ada.subscribe("c") as usual, bob.subscribe("c") as other:
+        assert sorted(ada.publish("c", "mine").received) == ["ada", "bob"]
+        assert ada.publish("c", "for bob", to="bob").received == ["bob"]
+        assert own.receive(60) == (b"mine", ("ada", ada.fingerprint))
+        bob.publish("c", "theirs")
+        assert [inbox.receive(60).text for inbox in (own, usual, other)] == ["theirs", "theirs", "mine"]
+
+
+def test_the_latest_fast_message_of_a_key_arrives(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("c", lane="fast") as inbox, ada.subscribe("c", lane="fast", local=True) as own:
+        ada.impair("loss 100%", seconds=0.1)
+        ada.publish("c", "last", lane="fast", key=7, latest=True)
+        assert inbox.receive(60).text == own.receive(60).text == "last"
+
+
+def test_two_terminals_on_one_node(mesh):
+    (ada,) = mesh.start("ada")
+    with start_subscriber(ada, "c", "--local", "--count", "2", "--timeout", "100s") as subscriber:
+        assert run(ada, "publish", "c", data=b"one\ntwo\n").stdout == b"2 messages received by ada\n"
+        assert (subscriber.stdout.read(), subscriber.wait()) == (b"one\ntwo\n", 0)
+    with start_subscriber(ada, "c", "--local", "--count", "1") as subscriber:
+        assert b"only 1 of 2 messages" in run(ada, "publish", "c", data=b"one\ntwo\n").stdout
+
+
+def test_subscribe_ends_at_its_timeout_and_when_its_output_is_closed(mesh):
+    (ada,) = mesh.start("ada")
+    silent = run(ada, "subscribe", "c", "--timeout", "100ms")
+    assert silent.returncode == 4 and b"no message arrived" in silent.stderr
+    with start_subscriber(ada, "c") as subscriber:
+        subscriber.stdout.close()
+        assert subscriber.wait(60) == 128 + signal.SIGPIPE
