@@ -8,11 +8,13 @@ struct ExperimentTests {
         .appending(path: "../../Sources/Examples/Experiments").standardized.path
 
     /// Its expectations hold however slow the machine is, except the last, which never does.
+    ///
+    /// The pause comes first, because the timeline waits for a restart, which can outlast the run.
     private static let impossible = """
         { duration: "3s", nodes: 3, links: [{ rtt: "20ms" }],
           workload: [{ kind: "echo", to: "n2" }, { kind: "bulk", to: "n2", bytes: "100kB" }],
-          timeline: [{ at: "0.5s", fault: "kill", node: "n3", restart: "0.2s" },
-                     { at: "1s", fault: "pause", node: "n2", for: "0.3s" }],
+          timeline: [{ at: "0.5s", fault: "pause", node: "n2", for: "0.3s" },
+                     { at: "1s", fault: "kill", node: "n3", restart: "0.2s" }],
           expect: ["reliable.missing == 0", "bulk.hash_ok == 1", "rtt.max >= 150ms", "rtt.min < 20ms"] }
         """
 
