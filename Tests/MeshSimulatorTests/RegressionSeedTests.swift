@@ -51,6 +51,8 @@ struct RegressionSeedTests {
             ("two sides with different new secrets meet by beacons alone", .engine, 30_518_166),
             ("a remover's dials keep the removed node from dialing", .engine, 30_516_611),
             ("a removal ends while its author leaves", .engine, 30_520_554),
+            ("a member probes a node that has gone while it writes", .engine, 523_646_265),
+            ("a side that splits off commits an entry of the old view", .engine, 523_646_630),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -197,7 +197,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             if let before = try? reader.read(UInt64.self) {  // early answers have no result
                 history.answer(request * 4, .held(before), at: completion.position)
             }
-            try complete(kind, completion)
+            try complete(kind, completion, life)
         case .refused(let request):
             guard pending.removeValue(forKey: request) != nil || over.contains(life) else {
                 throw Violation("a command is answered once", "\(life) read \(request)")
@@ -229,9 +229,10 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
         if let request = requests[command.payload] { history.apply(request * 4, at: position) }
     }
 
-    private func complete(_ kind: Request, _ completion: Completion) throws(Violation) {
+    private func complete(_ kind: Request, _ completion: Completion, _ life: Life) throws(Violation)
+    {
         let position = completion.position
-        let holders = try acknowledged(position)
+        let holders = try acknowledged(position, to: life)
         switch kind {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
         case .compareAndSet(let expected, let value):

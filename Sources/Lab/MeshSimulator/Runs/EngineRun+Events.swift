@@ -100,7 +100,7 @@ extension EngineRun {
         let position = committed.position
         let isStored: Bool? = world.nodes[life.node].process?.inspect { $0.view?.isDurable == true }
         try checkDisks(position, life)
-        let holders = try acknowledged(position, isStored: isStored == true)
+        let holders = try acknowledged(position, to: life, isStored: isStored == true)
         switch kind {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
         case .compareAndSet(let expected, let value):

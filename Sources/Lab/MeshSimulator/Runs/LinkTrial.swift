@@ -58,8 +58,10 @@ struct LinkTrial {
 
     private mutating func throttleLinks(writer: Int) throws(Violation) {
         // Attachments and large messages may still be on their way.
-        let before: UInt64 = run.world.sentBytes
+        let (before, outsideBefore): (UInt64, UInt64) = (run.world.sentBytes, bytesToOutsiders)
         try run.advance(to: run.world.time + .seconds(2))
+        // Members go on probing and dialing a node that has gone, whether they write or not.
+        let outsideRate: Double = (Double(bytesToOutsiders) - Double(outsideBefore)) / 2
         guard run.world.sentBytes - before < 30_000 * UInt64(run.core().count) else { return }
         var slow: LinkConditions = LinkConditions()
         let rate: Int64 = 256_000 << Int64(random.next() % 4)
@@ -72,14 +74,27 @@ struct LinkTrial {
         // A follower's first value crosses two links before the leader's links are busy.
         let path: Int64 = Int64(payload + (isLeader ? 0 : Limits.valueBytes))
         let time: Duration = .milliseconds(8000 * path / rate) + slow.delay * 4
-        let start: UInt64 = run.world.sentBytes
+        let (start, outsideStart): (UInt64, UInt64) = (run.world.sentBytes, bytesToOutsiders)
+        let startTime: Instant = run.world.time
         try write(bytes: Limits.valueBytes, from: writer, Self.efficiency, within: time * 3 / 2)
         let necessary: Int = payload * (run.core().count - 1)
-        let sent: UInt64 = run.world.sentBytes - start
+        let unrelated: Double = min(
+            outsideRate * ((run.world.time - startTime) / .seconds(1)),
+            Double(bytesToOutsiders) - Double(outsideStart)
+        )
+        let sent: Int = Int(run.world.sentBytes - start) - Int(max(unrelated, 0))
         guard sent <= necessary * 3 / 2 else {
             throw Violation(Self.efficiency, "\(sent) bytes were sent for \(necessary) at \(slow)")
         }
         try check(view)
+    }
+
+    /// The bytes that have been sent to the nodes that are not in the room now.
+    private var bytesToOutsiders: UInt64 {
+        let members: [Int] = run.core().map(\.life.node)
+        return run.world.nodes.filter { !members.contains($0.index) }.reduce(0) {
+            $0 + $1.addressedBytes
+        }
     }
 
     private func write(

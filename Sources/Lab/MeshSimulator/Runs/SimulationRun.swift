@@ -464,8 +464,18 @@ package class SimulationRun<Process: MeshProcess> {
     }
 
     /// A write took effect; answers who holds it. `isStored` if the writer's view has disks.
-    func acknowledged(_ position: Position, isStored: Bool = false) throws(Violation) -> [Life] {
-        reads.acknowledge(position)
+    func acknowledged(
+        _ position: Position,
+        to writer: Life,
+        isStored: Bool = false
+    ) throws(Violation) -> [Life] {
+        let view: View? = world.nodes[writer.node].process?.observation(
+            of: writer,
+            hashingState: false
+        )?.view
+        // A side that has split off can commit an entry of a view that goes on without it.
+        let isOnOwnBranch: Bool = view.map { $0.epoch > position.epoch && !$0.primary } ?? false
+        if !isOnOwnBranch { reads.acknowledge(position) }
         try holders.acknowledge(position, history.branches)
         if let crash = leaderCrash, position.epoch > crash.epoch {
             report.figures.failovers.append(world.time - crash.time)

@@ -23,6 +23,8 @@ package final class SimulatedNode<Process: SimulatedProcess> {
     /// An address that stays when the node moves.
     var secondAddress: SocketAddress?
     var firewall: Firewall?
+    /// The size of all datagrams that were sent to it, including those that were lost.
+    var addressedBytes: UInt64 = 0
     var addresses: [SocketAddress] { [address, secondAddress].compactMap(\.self) }
     /// The node's clock.
     package var clock: VirtualClock

@@ -419,6 +419,7 @@ package final class World<Process: SimulatedProcess> {
         on path: NetworkPath
     ) {
         sentBytes += UInt64(bytes.count)
+        nodes[to].addressedBytes += UInt64(bytes.count)
         if let gate, !gate(bytes, node.index, to) { return }
         if let drops, let code = Process.messageCode(in: bytes), drops.codes.contains(code) {
             if mischief.happens(drops.probability) { return }
