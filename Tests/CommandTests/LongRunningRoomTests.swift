@@ -90,8 +90,11 @@ struct LongRunningRoomTests {
         )
         for write in ["true", "huddle values set other milk", "huddle down; \(Self.up)"] {
             try room[0].shell(write)
+            // On a slow disk, `up` returns before the node has formed its view.
+            try room[0].eventually("huddle values list")
             let export = try room[0].run("values", "export", "\(room[0].folder)/backup.json")
-            #expect(export.code == 1 && export.errors.contains("1 value that this node lacks"))
+            #expect(export.code == 1)
+            #expect(export.errors.contains("1 value that this node lacks"), "after '\(write)'")
         }
         try room[0].shell(
             """
