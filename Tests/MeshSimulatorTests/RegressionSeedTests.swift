@@ -53,6 +53,7 @@ struct RegressionSeedTests {
             ("a removal ends while its author leaves", .engine, 30_520_554),
             ("a member probes a node that has gone while it writes", .engine, 523_646_265),
             ("a side that splits off commits an entry of the old view", .engine, 523_646_630),
+            ("a message on a closed channel arrives after its replacement", .engine, 523_647_957),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -15,6 +15,8 @@ final class Peer {
     private let controlChannel: ChannelNumber
     private var recent: (number: ChannelNumber, stream: IncomingStream)?
     private var acknowledgments: ByteWriter = ByteWriter()
+    /// The highest channel number of each reliable incoming stream, including recently closed ones.
+    private var newestChannels: [StreamHeader: ChannelNumber] = [:]
 
     init?(_ process: ProcessID, endpoint: inout Endpoint) {
         guard let channel = try? endpoint.openChannel(to: process.nodeID, name: [], class: .control)
@@ -27,6 +29,21 @@ final class Peer {
     func stream(on number: ChannelNumber) -> IncomingStream? {
         if recent?.number != number { recent = incoming[number].map { (number, $0) } }
         return recent?.stream
+    }
+
+    /// Records the channel of a reliable stream, and returns the one that it replaces.
+    ///
+    /// Numbers only grow, so this is the given channel itself if its replacement has arrived first.
+    func replaceChannel(of header: StreamHeader, with number: ChannelNumber) -> ChannelNumber? {
+        if newestChannels.count >= 4 * Limits.channels {
+            // order: the values are sorted
+            let cutoff: ChannelNumber = newestChannels.values.sorted()[2 * Limits.channels]
+            // order: filtering does not depend on it
+            newestChannels = newestChannels.filter { $1 >= cutoff || incoming[$1] != nil }
+        }
+        let known: ChannelNumber? = newestChannels[header]
+        newestChannels[header] = max(known ?? number, number)
+        return known.map { min($0, number) }
     }
 
     func enqueue(_ acknowledgment: Acknowledgment, in context: Context) {

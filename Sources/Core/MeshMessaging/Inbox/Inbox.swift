@@ -150,7 +150,14 @@ final class Inbox {
         )
         peer.incoming[message.channel] = stream
         streams.append(stream)
-        review(stream)
+        // The sender has given up on a replaced channel, whose remaining messages would follow newer ones.
+        if stream.isReliable,
+            let old = peer.replaceChannel(of: stream.header, with: message.channel),
+            let replaced = peer.incoming[old]
+        {
+            close(replaced)
+        }
+        if stream.peer != nil { review(stream) }
         return stream
     }
 
