@@ -109,6 +109,47 @@ struct LineageGapTests {
         #expect(shared.precedesSharedView(position(3), on: .winner))
     }
 
+    @Test("the start of the latest dropped absence is kept, also in the encoding")
+    func droppedAbsences() throws {
+        let records = (UInt64(1)...66).map {
+            Absences.Record(
+                node: NodeID(words: ($0, 0, 0, 0)),
+                since: Epoch(counter: $0, proposer: 1),
+                isDurable: true
+            )
+        }
+        var absences = Absences()
+        absences.add(records, unlessIn: nil, limit: 64)
+        #expect(absences.forgottenThrough == 2 && absences.records.count == 64)
+        var writer = ByteWriter()
+        absences.append(to: &writer)
+        let bytes = writer.bytes
+        var reader = ByteReader(bytes.raw)
+        let decoded = try Absences(endOf: &reader)
+        #expect(decoded == absences)
+    }
+
+    @Test("a dropped absence casts doubt only on forks with nodes that are not on record")
+    func forgottenFork() {
+        let (known, unknown) = (NodeID(words: (11, 0, 0, 0)), NodeID(words: (12, 0, 0, 0)))
+        var absences = Absences()
+        let since = Epoch(counter: 11, proposer: 1)
+        absences.add([.init(node: known, since: since, isDurable: true)], unlessIn: nil, limit: 1)
+        func isInDoubt(_ members: [NodeID]) -> Bool {
+            let room = history(1...500, newest: 4, absentSince: [11])
+            let laptop = history(1...14, fork: 10, newest: 128)
+            return BranchMemory(history: room, absences: absences, members: [])
+                .mayHaveForgottenFork(
+                    with: BranchMemory(history: laptop, absences: Absences(), members: members)
+                )
+        }
+        #expect(!isInDoubt([known, unknown]))
+        absences.forget(through: 9)
+        #expect(!isInDoubt([known, unknown]))
+        absences.forget(through: 40)
+        #expect(!isInDoubt([known]) && isInDoubt([known, unknown]))
+    }
+
     @Test("a first view that is kept does not make a history complete")
     func firstView() {
         let room = history(1...500, newest: 4, absentSince: [2])

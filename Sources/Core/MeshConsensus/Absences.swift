@@ -15,6 +15,15 @@ struct Absences: Hashable, Sendable {
 
     /// Sorted by node.
     private(set) var records: [Record] = []
+    /// No absence that began after the view with this counter was forgotten; zero if none was at all.
+    private(set) var forgottenThrough: UInt64 = 0
+
+    func contains(_ node: NodeID) -> Bool { records.contains { $0.node == node } }
+
+    /// Notes that absences which began up to the view with this counter may be missing.
+    mutating func forget(through counter: UInt64) {
+        forgottenThrough = max(forgottenThrough, counter)
+    }
 
     /// Records the nodes that a new view loses, and forgets those that it lists.
     mutating func update(from old: View?, to next: View, limit: Int) {
@@ -30,20 +39,31 @@ struct Absences: Hashable, Sendable {
         let latest: [Record] = (records + others)
             .sorted { ($0.since, $0.node) > ($1.since, $1.node) }
             .filter { known.insert($0.node).inserted }
-        records = (latest.filter(\.isDurable) + latest.filter { !$0.isDurable }).prefix(limit)
-            .sorted { $0.node < $1.node }
+        let ranked: [Record] = latest.filter(\.isDurable) + latest.filter { !$0.isDurable }
+        records = ranked.prefix(limit).sorted { $0.node < $1.node }
+        for dropped in ranked.dropFirst(limit) { forget(through: dropped.since.counter) }
     }
 }
 
 // The records end their snapshot, entry or message, and take no bytes if there are none. What earlier
-// versions stored therefore reads as having none.
+// versions stored therefore reads as having none. A first record without a node holds `forgottenThrough`.
 extension Absences {
-    func append(to writer: inout ByteWriter) { if !records.isEmpty { writer.put(records) } }
+    func append(to writer: inout ByteWriter) {
+        let since: Epoch = Epoch(counter: forgottenThrough, proposer: 0)
+        let mark: Record = Record(node: .zero, since: since, isDurable: false)
+        let all: [Record] = forgottenThrough == 0 ? records : [mark] + records
+        if !all.isEmpty { writer.put(all) }
+    }
 
     init(endOf reader: inout ByteReader) throws(WireError) {
         guard reader.remaining > 0 else { return }
-        records = try reader.take(atMost: RetentionLimits.standard.absences) { $0.node < $1.node }
-        guard !records.isEmpty else { throw .invalid(at: reader.offset) }
+        let limit: Int = RetentionLimits.standard.absences + 1
+        records = try reader.take(atMost: limit) { $0.node < $1.node }
+        guard let first = records.first else { throw .invalid(at: reader.offset) }
+        let since: Epoch = first.since
+        if first.node == .zero, since.counter > 0, since.proposer == 0, !first.isDurable {
+            forgottenThrough = records.removeFirst().since.counter
+        }
     }
 }
 

@@ -8,6 +8,14 @@ struct HandedBranch: Sendable {
 
     /// Its whole history.
     var history: Lineage { Lineage(views: branch.views, head: branch.head.index) }
+
+    var memory: BranchMemory {
+        BranchMemory(
+            history: history,
+            absences: branch.absences,
+            members: branch.members.map(\.process.nodeID)
+        )
+    }
 }
 
 /// Computes the branch that a losing leader hands over, and the merge entry that the winner makes of it.
@@ -193,7 +201,10 @@ struct BranchMerger {
         }
         let branch = handed.branch
         let listed: Lineage = Lineage(views: ours.lineage, head: log.head)
-        let fork = Fork(handed.history, listed)
+        let (mine, other): (BranchMemory, BranchMemory) = (memory(listed), handed.memory)
+        let isForgotten: Bool =
+            mine.mayHaveForgottenFork(with: other) || other.mayHaveForgottenFork(with: mine)
+        let fork: Fork = isForgotten ? .unknown : Fork(handed.history, listed)
         let history: Lineage = listed.filled(from: handed.history)
         let base: (any StateMachine)? =
             switch fork {
@@ -242,7 +253,12 @@ struct BranchMerger {
             fates.append(fate)
         }
         let buried = branch.buried.filter { !ours.isBuried($0) }
-        let shared = SharedHistory(winner: listed, loser: handed.history, fork: fork)
+        let shared = SharedHistory(
+            winner: listed,
+            loser: handed.history,
+            fork: fork,
+            isForgotten: isForgotten
+        )
         let plan = ours.machine.plan(
             LosingBranch(
                 base: base,
@@ -271,11 +287,40 @@ struct BranchMerger {
             commands: fates,
             isComplete: branch.isComplete,
             patch: plan.patch,
-            absences: branch.absences
+            absences: absences(of: branch, entering: ours, by: mine, fork: fork)
         )
         return Entry(
             position: Position(epoch: ours.applied.epoch, index: log.head + 1),
             body: .merge(record)
         )
+    }
+
+    /// What this side knew before the view that takes a branch in.
+    private func memory(_ history: Lineage) -> BranchMemory {
+        BranchMemory(
+            history: history,
+            absences: replica.absences,
+            members: (replica.view?.members ?? []).map(\.process.nodeID)
+        )
+    }
+
+    /// The absences that a branch brings into the merged history.
+    private func absences(
+        of branch: Message.Branch,
+        entering merged: Replica,
+        by winner: BranchMemory,
+        fork: Fork
+    ) -> Absences {
+        var absences: Absences = branch.absences
+        // A member that leaves during the merge is in no view that could lose it.
+        let members: [Absences.Record] = branch.members.map(\.process).map {
+            Absences.Record(node: $0.nodeID, since: merged.applied.epoch, isDurable: $0.isDurable)
+        }
+        absences.add(members, unlessIn: merged.view, limit: source.retention.absences)
+        // Older versions kept no records, so other nodes may be missing from them too.
+        if fork == .unknown, winner.lacksRecord(ofAnyOf: members.map(\.node)) {
+            absences.forget(through: winner.history.views.compactMap(\.gap).max() ?? 0)
+        }
+        return absences
     }
 }

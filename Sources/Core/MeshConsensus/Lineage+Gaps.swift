@@ -87,7 +87,18 @@ extension Lineage {
 
     /// Whether the history may contain a view that it does not list.
     func mayHaveForgotten(_ epoch: Epoch) -> Bool {
-        until(epoch) == nil && views.contains { $0.gap.map { epoch.counter <= $0 } == true }
+        until(epoch) == nil && hasGap(reaching: epoch)
+    }
+
+    /// Whether a view that came with a merge may be one that the history had forgotten.
+    ///
+    /// The history may then contain more of its entries than it lists.
+    func mayHaveRegained(_ epoch: Epoch) -> Bool {
+        views.contains { $0.epoch == epoch && !$0.isOwn } && hasGap(reaching: epoch)
+    }
+
+    private func hasGap(reaching epoch: Epoch) -> Bool {
+        views.contains { $0.gap.map { epoch.counter <= $0 } == true }
     }
 
     /// Whether the history shows how it went on after a view, rather than a gap.

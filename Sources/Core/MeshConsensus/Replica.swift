@@ -157,6 +157,7 @@ struct Replica: Sendable {
             }
         }
         absences.add(record.absences.records, unlessIn: view, limit: limits.absences)
+        absences.forget(through: record.absences.forgottenThrough)
         lineage = lineage.trimmed(toNewest: limits.views, keeping: absences)
         bury(record.buried.filter { tag in view?.member(tag: tag) == nil }, limits)
         let lost = record.estranged.filter { !estranged.contains($0) }

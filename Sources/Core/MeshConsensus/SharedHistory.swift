@@ -10,11 +10,14 @@ package struct SharedHistory: Sendable {
     private let loser: Lineage?
     /// The newest shared view that each branch went through itself.
     private var lastShared: (winner: Epoch, loser: Epoch) = (.zero, .zero)
+    /// Whether a branch may have gone through views that it has forgotten, and got back in part by a merge.
+    private var isForgotten: Bool = false
 
     /// A history of which nothing is known.
     package init() { (fork, winner, loser) = (nil, nil, nil) }
 
-    init(winner: Lineage, loser: Lineage, fork: Fork) {
+    init(winner: Lineage, loser: Lineage, fork: Fork, isForgotten: Bool = false) {
+        self.isForgotten = isForgotten
         (self.winner, self.loser) = (winner.filled(from: loser), loser.filled(from: winner))
         self.fork = fork == .unknown ? nil : fork.position
         func last(of own: Lineage, sharedWith other: Lineage) -> Epoch {
@@ -34,7 +37,10 @@ package struct SharedHistory: Sendable {
     package func contains(_ position: Position, on side: Side) -> Bool? {
         let (own, other): (Lineage?, Lineage?) = side == .winner ? (winner, loser) : (loser, winner)
         guard let own, let other else { return nil }
-        guard own.mayHaveForgotten(position.epoch) else { return own.covers(position) }
+        guard own.mayHaveForgotten(position.epoch) else {
+            if own.covers(position) { return true }
+            return isForgotten && own.mayHaveRegained(position.epoch) ? nil : false
+        }
         guard let fork else { return nil }
         // A view that only the other branch lists is not before the fork, or it would have been filled in.
         return position > fork || other.until(position.epoch) != nil ? false : nil
