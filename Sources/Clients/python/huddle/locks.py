@@ -44,7 +44,7 @@ class Lock:
         return self._check(confirm=False)
 
     def confirm(self) -> bool:
-        """Waits until the room's primary side confirms the lock anew, and returns `False` if it is lost.
+        """Waits until the room's primary side has renewed the lease, and returns `False` if it is lost.
 
         After `True`, later holders see the values that this node had written before the call.
         """
