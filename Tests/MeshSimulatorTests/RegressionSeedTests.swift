@@ -54,6 +54,7 @@ struct RegressionSeedTests {
             ("a member probes a node that has gone while it writes", .engine, 523_646_265),
             ("a side that splits off commits an entry of the old view", .engine, 523_646_630),
             ("a message on a closed channel arrives after its replacement", .engine, 523_647_957),
+            ("an incomplete merge brings a view that its branch has forgotten", .engine, 2_778_448),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

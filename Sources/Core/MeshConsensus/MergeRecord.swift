@@ -34,6 +34,8 @@ package struct MergeReport: Hashable, Sendable {
     package var winner: Epoch { record.winner }
     /// The last view of the branch that was taken in.
     package var loser: Epoch { record.loser }
+    /// The last entry of the branch that was taken in.
+    package var head: Position { record.head }
     /// The last entry that both share; zero if they were founded apart or share none that is known.
     package var fork: Position { record.fork }
     /// The commands of the losing branch, in its order; each of them once.

@@ -29,6 +29,7 @@ package class SimulationRun<Process: MeshProcess> {
     var report: RunReport
     var writes = AcknowledgedWrites()
     var registers = RegisterHistory()
+    private var ancestry: MergeAncestry = MergeAncestry()
     /// The commands that a merge gave up: a second copy on another branch goes with them.
     private var lost: [Origin: Set<UInt64>] = [:]
     /// The commands that a merge reported as superseded. The same holds for their duplicates.
@@ -492,10 +493,15 @@ package class SimulationRun<Process: MeshProcess> {
 
     /// A branch was merged: what its commands lost is said, and only that may be missing at the end.
     func note(_ report: MergeReport) {
+        ancestry.record(mergeAt: report.position, of: report.head)
         if !report.isComplete {
             // Its log was compacted: the states were merged and nobody can tell of single commands.
-            writes.discard { report.covers($0) }
-            registers.discard { report.covers($0) }
+            let isBrought: (Position) -> Bool = ancestry.entriesBrought(
+                byMergeAt: report.position,
+                history.branches
+            )
+            writes.discard { report.covers($0) || isBrought($0) }
+            registers.discard { report.covers($0) || isBrought($0) }
         }
         for (place, command) in report.commands.enumerated() {
             switch command.outcome {
