@@ -55,6 +55,7 @@ struct RegressionSeedTests {
             ("a side that splits off commits an entry of the old view", .engine, 523_646_630),
             ("a message on a closed channel arrives after its replacement", .engine, 523_647_957),
             ("an incomplete merge brings a view that its branch has forgotten", .engine, 2_778_448),
+            ("a joiner gives up after its promise, and votes on another side", .engine, 2_781_131),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

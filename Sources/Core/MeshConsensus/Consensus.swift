@@ -64,8 +64,11 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     /// Goes on alone with a room that this node knows and finds nobody of.
     ///
     /// Its view is not primary, and no view after it, until it meets one that descends from the
-    /// room's first: what the room had decided is not known here.
-    package mutating func resume(now: Instant) { at(now) { $0.create(isFounding: false) } }
+    /// room's first: what the room had decided is not known here. `promised` is the epoch that this
+    /// process promised while it tried to join, because a view of the room may count it as a voter.
+    package mutating func resume(promised: Epoch = .zero, now: Instant) {
+        at(now) { $0.create(isFounding: false, promised: promised) }
+    }
 
     /// Goes on from a predecessor's disk.
     ///

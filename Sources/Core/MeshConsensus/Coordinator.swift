@@ -70,11 +70,13 @@ struct Coordinator: Sendable {
         }
     }
 
-    mutating func create(isFounding: Bool) {
+    mutating func create(isFounding: Bool, promised: Epoch = .zero) {
         guard context.log.genesis == nil, context.role == .joining else { return }
         let policy: PartitionPolicy = context.log.policy
         let genesis: Digest = context.log.genesis(of: context.configuration.room, policy: policy)
         context.log.start(genesis: genesis, policy: policy, isResumed: !isFounding)
+        if promised > context.log.promised { context.log.promise(promised) }
+        election.observe(promised)
         // What a resumed room had decided is unknown here, so a majority of it has to be found first.
         guard isFounding || !policy.isMajority else { return suspend() }
         let first: Proposal = Proposal(.change, members: [context.newMember], context)

@@ -118,9 +118,10 @@ extension Engine {
     }
 
     private mutating func foundAgain(_ record: RoomRecord, now: Instant) {
+        let promised: Epoch = consensus?.promised ?? .zero
         consensus = makeConsensus(record, now: now)
         for link in links { consensus?.reachable(link.process, now: now) }
-        consensus?.resume(now: now)
+        consensus?.resume(promised: promised, now: now)
     }
 
     // MARK: In
