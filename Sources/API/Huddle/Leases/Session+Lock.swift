@@ -33,7 +33,7 @@ extension Session {
             status.end.map { max($0 - node.loop.now, .zero) } ?? .zero
         }
 
-        /// Waits until the primary side confirms the lock anew, and returns `false` if it is lost or cancelled first.
+        /// Waits until the primary side has renewed the lease, and returns `false` if it is lost or cancelled first.
         ///
         /// After `true`, later holders see what this node had written before the call, also under `available`.
         public func confirm() async -> Bool {
