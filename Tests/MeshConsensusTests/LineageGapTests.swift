@@ -104,9 +104,18 @@ struct LineageGapTests {
         for index in merged.indices { merged[index].isOwn = false }
         room.views.insert(contentsOf: merged, at: 29)
         room.views = room.views.trimmed(toNewest: 2, keeping: Absences())
-        #expect(room.views.map(\.epoch.counter) == [20, 25, 30])
+        #expect(room.views.map(\.epoch.counter) == [20, 29, 25, 30])
         let shared = SharedHistory(winner: room, loser: laptop, fork: Fork(room, laptop))
         #expect(shared.precedesSharedView(position(3), on: .winner))
+    }
+
+    @Test("a view stays while the newest one names it as a parent")
+    func parentOfNewestView() {
+        var views = history(1...30, newest: 128).views
+        views[29].parents.insert(views[9].epoch, at: 0)
+        #expect(
+            views.trimmed(toNewest: 2, keeping: Absences()).map(\.epoch.counter) == [10, 29, 30]
+        )
     }
 
     @Test("the start of the latest dropped absence is kept, also in the encoding")

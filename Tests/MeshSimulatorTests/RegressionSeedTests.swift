@@ -56,6 +56,7 @@ struct RegressionSeedTests {
             ("a message on a closed channel arrives after its replacement", .engine, 523_647_957),
             ("an incomplete merge brings a view that its branch has forgotten", .engine, 2_778_448),
             ("a joiner gives up after its promise, and votes on another side", .engine, 2_781_131),
+            ("five views list a merged member that installs none of them", .engine, 2_783_669),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

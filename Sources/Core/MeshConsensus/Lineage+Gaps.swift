@@ -18,7 +18,8 @@ extension [LineageView] {
     /// Returns the newest `count` views and those around the start of each absence.
     ///
     /// A merged branch may miss the merge and go on from its last view. With `keepsOrigins`, the view
-    /// from which such a branch set out stays too, because it shows what the branch has seen.
+    /// from which such a branch set out stays too, because it shows what the branch has seen. So do the
+    /// parents of the newest view, which names that last view for as long as a member is still in it.
     func trimmed(
         toNewest count: Int,
         keeping absences: Absences,
@@ -33,7 +34,10 @@ extension [LineageView] {
         }
         // A view's epoch is higher than its parents', so each parent is resolved before its children.
         let ordered: [LineageView] = sorted { $0.epoch < $1.epoch }
-        if keepsOrigins { kept.formUnion(Self.origins(of: kept, in: ordered)) }
+        if keepsOrigins {
+            kept.formUnion((last?.parents ?? []).filter { graph[$0] != nil })
+            kept.formUnion(Self.origins(of: kept, in: ordered))
+        }
         var replacements: [Epoch: [Epoch]] = [:]
         for view in ordered where !kept.contains(view.epoch) {
             let gap: Epoch = Epoch(counter: view.epoch.counter, proposer: 0)

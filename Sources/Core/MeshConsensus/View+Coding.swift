@@ -91,7 +91,7 @@ package enum ConsensusLimits {
     /// Bytes of results that a losing branch hands over.
     package static let mergedResultBytes = 3 << 20
     /// Views of the lineage that are kept; each may keep the view from which its branch set out.
-    package static let lineage = 2 * (RetentionLimits.standard.views + absenceViews)
+    package static let lineage = 2 * (RetentionLimits.standard.views + absenceViews + parents)
     /// Views of the lineage that a merge offer tells.
     package static let offeredLineage = RetentionLimits.standard.offeredViews + absenceViews
     /// Views that both of these keep for absent nodes.
