@@ -37,6 +37,11 @@ def deadline_after(timeout: float | None) -> float | None:
     return None if timeout is None else time.monotonic() + timeout
 
 
+def encode(request: Line) -> bytes:
+    """Returns the fields of a request that have values, as JSON without braces so that more can follow."""
+    return json.dumps({name: value for name, value in request.items() if value is not None})[1:-1].encode()
+
+
 class Connection:
     """Sends requests and reads lines, for one thread at a time; any thread may close it.
 
@@ -105,10 +110,15 @@ class Connection:
 
     def request(self, request: Line, payloads: Sequence[bytes] = (), deadline: float | None = None) -> Line:
         """Returns the response to a request, or raises its error."""
+        return self.request_encoded(encode(request), payloads, deadline)
+
+    def request_encoded(self, fields: bytes, payloads: Sequence[bytes], deadline: float | None) -> Line:
+        """As `request`, for fields from `encode`."""
         # An abandoned request is dropped if nothing of it was written, and completed otherwise.
-        self._output = {key: entry for key, entry in self._output.items() if entry[1]}
+        if self._output:
+            self._output = {key: entry for key, entry in self._output.items() if entry[1]}
         self._last_id += 1
-        self.enqueue(self._last_id, {**request, "id": self._last_id}, payloads)
+        self.enqueue(self._last_id, b'%b,"id":%d' % (fields, self._last_id), payloads)
         self.flush(deadline)
         while True:
             line = self.receive(deadline)
@@ -117,10 +127,9 @@ class Connection:
                     raise from_response(line["error"])
                 return line
 
-    def enqueue(self, key: int, request: Line, payloads: Sequence[bytes] = ()) -> None:
+    def enqueue(self, key: int, fields: bytes, payloads: Sequence[bytes] = ()) -> None:
         """Adds a request for `flush`, unless one with this key is waiting."""
-        line = json.dumps({name: value for name, value in request.items() if value is not None})
-        self._output.setdefault(key, (b"".join((line.encode(), b"\n", *payloads)), []))
+        self._output.setdefault(key, (b"".join((b"{", fields, b"}\n", *payloads)), []))
 
     def flush(self, deadline: float | None) -> None:
         """Writes the waiting requests."""

@@ -8,9 +8,10 @@ import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Literal, NamedTuple
 
-from .connection import Connection, Input, Line, deadline_after
+from .connection import Connection, Input, Line, deadline_after, encode
 from .errors import Disconnected, Timeout, from_response
 
 Lane = Literal["reliable", "fast"]
@@ -52,6 +53,21 @@ class Receipt:
         outcomes = [(entry["name"], entry["outcome"]) for entry in line.get("recipients", [])]
         return cls([name for name, outcome in outcomes if outcome == "received"],
                    {name: outcome for name, outcome in outcomes if outcome != "received"})
+
+
+@lru_cache(maxsize=256, typed=True)
+def _encode_options(channel: str, to: tuple[str, ...] | None, session: str | None, lane: str,
+                    confirm: str | None, key: int | None, latest: bool) -> bytes:
+    return encode({"op": "messages.publish", "channel": channel, "to": to, "session": session, "lane": lane,
+                   "confirm": confirm, "key": key, "latest": latest or None})
+
+
+def encode_publish(lengths: list[int], channel: str, to: tuple[str, ...] | None, session: str | None,
+                   lane: str, confirm: str | None = None, key: int | None = None,
+                   latest: bool = False) -> bytes:
+    """Returns the fields of a request to publish; the options seldom change, so their JSON is cached."""
+    options = _encode_options(channel, to, session, lane, confirm, key, latest)
+    return b'%b,"length":%a' % (options, lengths)
 
 
 class Subscription:
@@ -147,8 +163,8 @@ class Subscription:
     def _confirm(self, deadline: float | None) -> None:
         total = self._connection.message_count
         if total > self._confirmed:
-            request = {"op": "messages.ack", "subscription": self._number, "count": total - self._confirmed}
-            self._connection.enqueue(total, request)
+            fields = b'"op":"messages.ack","subscription":%d,"count":%d'
+            self._connection.enqueue(total, fields % (self._number, total - self._confirmed))
             self._confirmed = total
         # What the node sent before it closed can still be read, and the next call writes the rest.
         with suppress(Disconnected, Timeout):

@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar, Union
 
-from .connection import Connection, Line, default_path, deadline_after
+from .connection import Connection, Line, default_path, deadline_after, encode
 from .errors import Disconnected, HuddleError, NotDelivered, Timeout
 from .locks import Lock
-from .messages import BATCH_LIMIT, MESSAGE_LIMIT, Lane, Receipt, Subscription
+from .messages import BATCH_LIMIT, MESSAGE_LIMIT, Lane, Receipt, Subscription, encode_publish
 from .outbox import Outbox, Route
 from .values import Values
 
@@ -40,11 +40,11 @@ Confirmation = Literal["accepted", "delivered", "processed"]
 Result = TypeVar("Result")
 
 
-def _names(peers: Peers | None) -> list[str] | None:
+def _names(peers: Peers | None) -> tuple[str, ...] | None:
     if peers is None:
         return None
     listed: Any = [peers] if isinstance(peers, str) or hasattr(peers, "fingerprint") else peers
-    return [peer if isinstance(peer, str) else peer.fingerprint for peer in listed]
+    return tuple(peer if isinstance(peer, str) else peer.fingerprint for peer in listed)
 
 
 class Node:
@@ -62,7 +62,7 @@ class Node:
 
     def request(self, op: str, **fields: Any) -> Line:
         """Performs any operation of the control socket, and returns its response."""
-        return self._ask({"op": op, **fields}, (), self.timeout)
+        return self._ask(encode({"op": op, **fields, "id": None}), (), self.timeout)
 
     def status(self) -> Line:
         """Returns what `huddle status --json` prints."""
@@ -109,11 +109,10 @@ class Node:
         if sum(lengths) > MESSAGE_LIMIT or len(lengths) > BATCH_LIMIT:
             raise HuddleError("tooLarge", f"one call sends at most {BATCH_LIMIT} messages and "
                               f"{MESSAGE_LIMIT} bytes", "use several calls")
-        request = {"op": "messages.publish", "channel": channel, "length": lengths, "to": _names(to),
-                   "session": session, "lane": lane, "confirm": confirm, "key": key, "latest": latest or None}
+        fields = encode_publish(lengths, channel, _names(to), session, lane, confirm, key, latest)
         if self._outbox and self._outbox.is_usable:
             self._outbox.wait(deadline_after(timeout))
-        receipt = Receipt.parse(self._ask(request, data, timeout))
+        receipt = Receipt.parse(self._ask(fields, data, timeout))
         if to is not None and receipt.missed:
             raise NotDelivered.of(receipt)
         return receipt
@@ -131,8 +130,7 @@ class Node:
         outbox = self._outbox
         if outbox is None or not outbox.is_usable:
             outbox = self._take_turn(self._open_outbox, deadline_after(self.timeout))
-        names = _names(to)
-        outbox.post(Route(channel, None if names is None else tuple(names), session, lane), payload)
+        outbox.post(Route(channel, _names(to), session, lane), payload)
 
     def flush(self, timeout: float | None = None) -> None:
         """Waits until the posted messages are delivered, as `publish` would, and raises the first failure."""
@@ -195,9 +193,9 @@ class Node:
             self._outbox = Outbox(self.path, self.timeout)
         return self._outbox
 
-    def _ask(self, request: Line, payloads: Sequence[bytes], timeout: float | None) -> Line:
+    def _ask(self, fields: bytes, payloads: Sequence[bytes], timeout: float | None) -> Line:
         deadline = deadline_after(timeout)
-        response = self._take_turn(lambda link: link.request(request, payloads, deadline), deadline)
+        response = self._take_turn(lambda link: link.request_encoded(fields, payloads, deadline), deadline)
         for warning in response.get("warnings", []):
             warnings.warn(warning, RuntimeWarning, stacklevel=3)
         return response

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from .connection import Connection, Line, deadline_after
 from .errors import Disconnected, HuddleError, NotDelivered, Timeout, from_response
-from .messages import BATCH_LIMIT, Receipt
+from .messages import BATCH_LIMIT, Receipt, encode_publish
 
 #: The bytes that may be queued, where each message counts `OVERHEAD` more than it has.
 QUEUE_LIMIT, OVERHEAD = 4 << 20, 64
@@ -138,8 +138,8 @@ class Outbox:
             poll.register(descriptor, select.POLLIN)
         while True:
             for route, payloads in self._take(WINDOW - len(unanswered)):
-                request = {"op": "messages.publish", "id": sent, "length": [*map(len, payloads)]}
-                self._connection.enqueue(sent, {**request, **route._asdict()}, payloads)
+                fields = encode_publish([*map(len, payloads)], *route)
+                self._connection.enqueue(sent, b'%b,"id":%d' % (fields, sent), payloads)
                 self._connection.flush(None)
                 unanswered[sent] = route
                 sent += len(payloads)
