@@ -66,7 +66,7 @@ has_package() {
     python3-gi) /usr/bin/python3 -c 'import gi' 2>/dev/null ;;
     python3-etcd3) /usr/bin/python3 -c 'import etcd3' 2>/dev/null ;;
     python3-venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
-    python3-pytest | python3-setuptools | python3-wheel) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;;
+    python3-pip | python3-pytest | python3-setuptools | python3-wheel) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;;
     iproute2) command -v ip ;;
     iputils-ping) command -v ping ;;
     libarchive-tools) command -v bsdtar ;;
@@ -82,6 +82,7 @@ has_package() {
     libenet-dev) pkg-config --exists libenet 2>/dev/null ;;
     gnuplot-nox) command -v gnuplot ;;
     etcd-server) command -v etcd ;;
+    nats-server) [ -x /usr/sbin/nats-server ] ;;
     procps) command -v pgrep ;;
     binutils) command -v strip ;;
     dpkg-dev) command -v dpkg-shlibdeps ;;

@@ -1,6 +1,7 @@
 """Measures real nodes with stored state; started by Tools/bench-durable."""
 
 import importlib
+import itertools
 import json
 import os
 import random
@@ -17,7 +18,9 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
+
+from concurrent_writes import etcd_rate, huddle_rate
 
 HUDDLE = os.environ["HUDDLE_PROGRAM"]
 VALUE = "v" * 64
@@ -36,6 +39,9 @@ class Server(Protocol):
     def put(self, key: str, timeout: float = 5) -> None: ...
     def get_local(self, key: str) -> None: ...
     def is_leader(self) -> bool: ...
+
+
+AnyServer = TypeVar("AnyServer", bound=Server)
 
 
 class Node:
@@ -214,7 +220,7 @@ def kills(rounds: str = "100") -> bool:
     return all([kill_rounds(policy, int(rounds)) for policy in ("available", "majority")])
 
 
-def leader_of(servers: Sequence[Server]) -> Server:
+def leader_of(servers: Sequence[AnyServer]) -> AnyServer:
     for server in servers:
         retry(lambda: server.put("start"))
     retry(lambda: sum(server.is_leader() for server in servers) == 1)
@@ -235,6 +241,30 @@ def sample(servers: Sequence[Server], times: dict[str, list[float]]) -> None:
     leader_of(servers)
 
 
+def compare_rates(node: Node, member: Etcd, clients: int, key_count: int) -> bool:
+    """Prints the medians of five paired runs of concurrent writes to the leaders."""
+    keys = itertools.cycle([f"k{number}" for number in range(key_count)])
+    path = f"{node.folder}/huddle/node.sock"
+    pairs = [(huddle_rate(path, clients, keys, VALUE), etcd_rate(member.client, clients, keys, VALUE))
+             for _ in range(5)]
+    ours, theirs = (statistics.median(column) for column in zip(*pairs))
+    ratios = sorted(mine / other for mine, other in pairs)
+    print(f"{clients} clients, {key_count} keys, writes/s: huddle {ours:,.0f}, etcd {theirs:,.0f},"
+          f" ratio {ratios[2]:.2f} ({ratios[0]:.2f} to {ratios[-1]:.2f})", flush=True)
+    return ratios[2] >= 0.9
+
+
+def compare_throughput(nodes: Sequence[Node], members: Sequence[Etcd]) -> bool:
+    node, member = leader_of(nodes), leader_of(members)
+    holds = []
+    for key_count in 100, 1000:
+        for number in range(key_count):
+            node.put(f"k{number}")
+            member.put(f"k{number}")
+        holds += [compare_rates(node, member, clients, key_count) for clients in (1, 16, 64)]
+    return all(holds)
+
+
 def etcd() -> bool:
     ours: dict[str, list[float]] = defaultdict(list)
     theirs: dict[str, list[float]] = defaultdict(list)
@@ -242,12 +272,13 @@ def etcd() -> bool:
         for _ in range(10):
             sample(nodes, ours)
             sample(members, theirs)
+        keeps_up = compare_throughput(nodes, members)
     ratios = {}
     for name in ours:
         huddle, other = statistics.median(ours[name]), statistics.median(theirs[name])
         ratios[name] = huddle / other
         print(f"{name}, median: huddle {huddle:.2f} ms, etcd {other:.2f} ms, ratio {ratios[name]:.2f}")
-    return ratios["write"] <= 1 and ratios["failover"] <= 1 / 3
+    return keeps_up and ratios["write"] <= 1 and ratios["failover"] <= 1 / 3
 
 
 def scale() -> bool:
