@@ -204,7 +204,6 @@ actor SubscriptionTable: LoopActor {
             while !link.isDrained, !Task.isCancelled { await client.waitUntilDrained() }
             if Task.isCancelled { return }
             let (messages, areAwaited): ([Message], Bool) = feed.take(bytes: Self.chunkBytes)
-            if !messages.isEmpty { entry.isInGap = false }
             var sender: ParticipantID?
             for message in messages where exchange(&sender, with: message.from) != message.from {
                 entry.publishers.note(message.from)
@@ -245,6 +244,8 @@ actor SubscriptionTable: LoopActor {
         confirm: @escaping (Int) -> Void
     ) async {
         let acknowledges: Bool = entry.request.acknowledges
+        // No suspension may come between this and the write, or a `gap` sent then would hide the next one.
+        if !messages.isEmpty { entry.isInGap = false }
         link.send(
             .messages(messages, subscription: entry.number, areAwaited: areAwaited && acknowledges)
         )
