@@ -169,11 +169,12 @@ struct Coordinator: Sendable {
     }
 
     /// Makes the members that are heard the primary view, whatever was required before.
-    mutating func adoptPrimary() {
+    mutating func adoptPrimary(isRepeated: Bool = false) {
         guard context.log.genesis != nil, context.role != .left, departure == nil,
             context.role != .joining || context.log.isResumed,
             !(context.isPrimary && context.isUsable)
         else { return }
+        quorum.didAdopt(isRepeated: isRepeated, now: context.now)
         let limit: Duration = context.detection.longest
         let members: [Member] =
             (context.view?.members ?? []).filter {
@@ -335,6 +336,7 @@ struct Coordinator: Sendable {
         case nil: break
         case .suspend: suspend()
         case .startBranch: campaign(with: context.view?.members ?? [], force: .survivor)
+        case .repeatAdoption: adoptPrimary(isRepeated: true)
         case .continueBranch: context.become(.member)
         case .resume:
             joiner.stopJoining()
@@ -692,7 +694,7 @@ struct Coordinator: Sendable {
         context.statistics.views += 1
         pipeline.didInstallView(&context)
         election.didInstallView()
-        quorum.didInstallView(now: context.now)
+        quorum.didInstallView(isMember: isMember, now: context.now)
         joiner.didInstall(isMember: isMember)
         membership.didInstall(view, context)
         merges.cancel()

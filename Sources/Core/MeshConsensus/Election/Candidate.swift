@@ -157,7 +157,7 @@ struct Candidate: Sendable {
             guard tries < Self.tryLimit else { return .abandon }
             pause = Self.pauseAfterRejection(&context)
         } else if proposal.force == .primary, tries < Self.tryLimit {
-            // The member may not have noticed that its leader is gone, and nobody repeats an adoption.
+            // The member may not have noticed that its leader is gone.
             pause = Timeout.vetoedAdoption
         } else if proposal.reason == .suspicion {
             return .abandon

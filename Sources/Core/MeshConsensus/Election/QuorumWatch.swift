@@ -2,18 +2,29 @@ import MeshWire
 
 /// Decides when a process under the majority policy is suspended, resumes, or goes on without a majority.
 struct QuorumWatch: Sendable {
-    enum Action { case suspend, resume, startBranch, continueBranch }
+    enum Action { case suspend, resume, startBranch, continueBranch, repeatAdoption }
 
     /// When a quorum last stood behind the leader; `nil` once a later view is known to have one.
     private var quorumAt: Instant?
     /// When a suspended process starts a branch; `nil` if it never does.
     private var survivorAt: Instant?
+    /// The time in which to repeat an adoption whose election was cancelled, as by a catch-up.
+    private var adoption: Range<Instant>?
     /// Whether a later primary view lacks committed entries of this one, which must therefore give up being primary.
     private(set) var isForked: Bool = false
 
     init(now: Instant) { quorumAt = now }
 
-    mutating func didInstallView(now: Instant) { (quorumAt, isForked) = (now, false) }
+    mutating func didInstallView(isMember: Bool, now: Instant) {
+        (quorumAt, isForked) = (now, false)
+        if isMember { adoption = nil }
+    }
+
+    /// Notes an attempt to adopt; only one that a person has just asked for begins a new period.
+    mutating func didAdopt(isRepeated: Bool, now: Instant) {
+        let end: Instant = isRepeated ? adoption?.upperBound ?? now : now + Timeout.adoption
+        adoption = min(now + Timeout.vetoedAdoption, end)..<end
+    }
 
     mutating func recordFork() { isForked = true }
 
@@ -62,7 +73,11 @@ struct QuorumWatch: Sendable {
         guard context.role == .suspended else {
             return hasQuorum || context.role == .joining ? nil : .suspend
         }
-        if hasQuorum { return .resume }
+        if hasQuorum {
+            adoption = nil
+            return .resume
+        }
+        if !election.isRunning, adoption?.contains(context.now) == true { return .repeatAdoption }
         guard !election.isRunning, context.now >= deadline(promisedAt: election.promisedAt, context)
         else { return nil }
         survivorAt = context.now + Timeout.survivorRetry

@@ -92,6 +92,8 @@ struct Timeout: Sendable {
     static let deniedPrevote: Duration = .milliseconds(50)
     static let rejectionJitter: Duration = .milliseconds(15)
     static let vetoedAdoption: Duration = .milliseconds(500)
+    /// How long after a person's request an adoption that has failed is tried again.
+    static let adoption: Duration = .seconds(3)
     /// Doubles with each attempt that finds no quorum.
     static let electionBackOff: Duration = .milliseconds(25)
     static let logFetch: Timeout = Timeout(300, slack: 6)
