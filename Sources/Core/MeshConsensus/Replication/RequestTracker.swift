@@ -263,6 +263,12 @@ struct RequestTracker: Sendable {
     ) {
         guard let index = index(of: sequence) else { return }
         let write: Write = writes.remove(at: index)
+        // The leader holds a command back until a retry tells it that the numbers before it are unused.
+        let isFailure: Bool = if case .failure = result { true } else { false }
+        if index == 0, let next = writes.first?.command, isFailure || next.sequence > sequence &+ 1
+        {
+            writes[0].sentAt = context.now - Timeout.overdue
+        }
         // A view without disks may have inherited the command and committed it.
         let isStored: Bool =
             context.view?.isDurable == true
