@@ -175,6 +175,9 @@ struct InstrumentTests {
                 """
         )
         #expect(output.hasPrefix("PING True\n"))
-        #expect(output.ranges(of: "1 packets, mean delay 40.0 ms").count == 2)
+        let delays = output.matches(of: /1 packets, mean delay ([\d.]+) ms/).compactMap {
+            Double($0.1)
+        }
+        #expect(delays.count == 2 && delays.allSatisfy { $0 >= 40 }, "\(output)")
     }
 }

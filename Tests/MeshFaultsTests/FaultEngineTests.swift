@@ -56,23 +56,4 @@ import Testing
             for link in row.cut { #expect(!row.0.permits(from: link.0, to: link.1), "\(link)") }
         }
     }
-
-    @Test("held datagrams come out when due, in order, with their bits flipped")
-    func held() {
-        var held = HeldDatagrams()
-        let address = SocketAddress(10, 0, 0, 1, port: 1)
-        let deliveries = [
-            Delivery(delay: .milliseconds(5)), Delivery(delay: .milliseconds(2), flippedBits: [0]),
-        ]
-        held.hold([0, 0], address: address, standsAlone: true, deliveries: deliveries, now: .zero)
-        #expect(held.deadline == .zero + .milliseconds(2))
-        let early = held.popDue(now: .zero + .milliseconds(1))
-        let first = held.popDue(now: .zero + .milliseconds(2))
-        let second = held.popDue(now: .zero + .milliseconds(9))
-        #expect(early == nil)
-        #expect(first?.bytes == [1, 0])
-        #expect(second?.bytes == [0, 0])
-        #expect(second?.standsAlone == true)
-        #expect(held.deadline == nil)
-    }
 }

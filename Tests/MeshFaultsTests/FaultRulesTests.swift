@@ -68,6 +68,6 @@ struct FaultRulesTests {
         let lost = (0..<1000).count { _ in delays(&rules) == [] }
         #expect((160...240).contains(lost))
         #expect(rules.entries[0].counters.lost == UInt64(lost))
-        #expect(rules.entries[0].counters.delay == .milliseconds(5 * (1000 - lost)))
+        #expect(rules.entries[0].counters.delivered == UInt64(1000 - lost))
     }
 }

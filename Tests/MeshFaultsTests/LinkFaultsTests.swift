@@ -149,7 +149,7 @@ import Testing
         #expect(link.counters.overflowed == 3)
         #expect(link.counters.lost == 0)
         let later = link.submit(byteCount: 972, now: .zero + .milliseconds(10))
-        #expect(later == [Delivery(delay: .milliseconds(1))])
+        #expect(later.map(\.delay) == [.milliseconds(1)])
 
         var sized = try Self.link("rate 8Mbit/s")
         let accepted = (0..<100).count { _ in !sized.submit(byteCount: 972, now: .zero).isEmpty }

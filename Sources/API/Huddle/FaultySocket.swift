@@ -7,21 +7,17 @@ import MeshWire
 /// Without a rule, a batch passes at the cost of one branch. Conditions spare discovery, because a beacon
 /// is only a hint and the handshake that follows it is impaired.
 package final class FaultySocket {
-    package var rules: FaultRules
+    package var emulator: NetworkEmulator
 
     /// The packets since the node last emptied the list; `nil` unless it captures them.
     var captured: [CapturedPacket]?
 
     private let port: NodePort
-    private var outgoing: HeldDatagrams = HeldDatagrams()
-    private var incoming: HeldDatagrams = HeldDatagrams()
-    /// Whether any datagram was ever held.
-    private var mayHold: Bool = false
 
     init(_ port: NodePort, seed: UInt64, conditions: LinkConditions) {
         self.port = port
-        rules = FaultRules(seed: seed)
-        rules.add(FaultRule(conditions, direction: .outgoing))
+        emulator = NetworkEmulator(FaultRules(seed: seed))
+        emulator.rules.add(FaultRule(conditions, direction: .outgoing))
     }
 
     /// The sockets to watch.
@@ -36,10 +32,10 @@ package final class FaultySocket {
     /// The port of the sockets.
     var number: UInt16 { port.number }
 
-    var isImpaired: Bool { !rules.entries.isEmpty }
+    var isImpaired: Bool { !emulator.rules.entries.isEmpty }
 
     /// When the next delayed datagram is due.
-    var deadline: Instant? { mayHold ? earliest(outgoing.deadline, incoming.deadline) : nil }
+    var deadline: Instant? { emulator.deadline }
 
     /// Returns whether a received datagram passes at once; otherwise it is dropped or delayed.
     func admit(
@@ -49,25 +45,14 @@ package final class FaultySocket {
         isDiscovery: Bool,
         now: Instant
     ) -> Bool {
-        let deliveries: [Delivery]? = rules.judge(
-            byteCount: bytes.byteCount,
-            direction: .incoming,
-            address: path.remote,
-            node: node,
+        let deliveries: [Delivery]? = emulator.submit(
+            bytes,
+            on: .init(.incoming, address: path.remote, local: path.local, node: node),
             cutsOnly: isDiscovery,
             now: now
         )
         capture(bytes, peer: path.remote, isOutgoing: false, deliveries: deliveries, now: now)
-        guard let deliveries, deliveries != [Delivery(delay: .zero)] else { return true }
-        mayHold = true
-        incoming.hold(
-            bytes.copied,
-            address: path.remote,
-            local: path.local,
-            deliveries: deliveries,
-            now: now
-        )
-        return false
+        return NetworkEmulator.passesAtOnce(deliveries)
     }
 
     /// Sends a batch while there are no rules.
@@ -78,26 +63,17 @@ package final class FaultySocket {
         var passed: DatagramBatch = DatagramBatch()
         for entry in batch.entries {
             guard case .address(let address) = entry.destination else { continue }
-            let deliveries: [Delivery]? = rules.judge(
-                byteCount: entry.byteCount,
-                direction: .outgoing,
+            let route: NetworkEmulator.Route = .init(
+                .outgoing,
                 address: address,
+                local: entry.source,
                 node: owner(address),
-                now: now
+                standsAlone: entry.standsAlone
             )
             let bytes: [UInt8] = batch.bytes(of: entry)
+            let deliveries: [Delivery]? = emulator.submit(bytes.raw, on: route, now: now)
             capture(bytes.raw, peer: address, isOutgoing: true, deliveries: deliveries, now: now)
-            if let deliveries, deliveries != [Delivery(delay: .zero)] {
-                mayHold = true
-                outgoing.hold(
-                    bytes,
-                    address: address,
-                    local: entry.source,
-                    standsAlone: entry.standsAlone,
-                    deliveries: deliveries,
-                    now: now
-                )
-            } else {
+            if NetworkEmulator.passesAtOnce(deliveries) {
                 passed.append(bytes, to: entry.destination, from: entry.source)
                 if entry.standsAlone { passed.isolateLast() }
             }
@@ -118,22 +94,25 @@ package final class FaultySocket {
             peer: peer,
             isOutgoing: isOutgoing,
             deliveries: deliveries,
-            drop: rules.lastDrop,
+            drop: emulator.rules.lastDrop,
             now: now
         )
         captured?.append(packet)
     }
 
     /// Sends the delayed datagrams that are due, and returns the received ones that are.
-    func releaseDue(now: Instant) -> [HeldDatagrams.Held] {
+    func releaseDue(now: Instant) -> [NetworkEmulator.Datagram] {
         var due: DatagramBatch = DatagramBatch()
-        while let datagram = outgoing.popDue(now: now) {
-            due.append(datagram.bytes, to: .address(datagram.address), from: datagram.local)
-            if datagram.standsAlone { due.isolateLast() }
+        var received: [NetworkEmulator.Datagram] = []
+        while let (route, bytes) = emulator.popDue(now: now) {
+            guard route.direction == .outgoing else {
+                received.append((route, bytes))
+                continue
+            }
+            due.append(bytes, to: .address(route.address), from: route.local)
+            if route.standsAlone { due.isolateLast() }
         }
         port.send(due)
-        var received: [HeldDatagrams.Held] = []
-        while let datagram = incoming.popDue(now: now) { received.append(datagram) }
         return received
     }
 }

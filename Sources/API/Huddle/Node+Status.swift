@@ -77,7 +77,12 @@ extension Node {
     package func withFaults<Value: Sendable>(
         _ body: @Sendable (inout FaultRules) -> Value
     ) -> Value {
-        driver.network.socket.rules.expire(now: loop.turnInstant)
-        return body(&driver.network.socket.rules)
+        let socket: FaultySocket = driver.network.socket
+        let deadline: Instant? = socket.deadline
+        socket.emulator.update(now: loop.turnInstant)
+        let value: Value = body(&socket.emulator.rules)
+        socket.emulator.update(now: loop.turnInstant)
+        if socket.deadline != deadline { driver.arm(.delayedPackets, at: socket.deadline) }
+        return value
     }
 }

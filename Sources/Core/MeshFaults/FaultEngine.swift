@@ -117,6 +117,11 @@ where Endpoint: Hashable & Comparable & Sendable & CustomStringConvertible {
         states[slot(from, to)].faults.conditions = conditions ?? self.conditions
     }
 
+    /// Returns the conditions of one direction.
+    package func conditions(from: Endpoint, to: Endpoint) -> LinkConditions {
+        slots[Link(from: from, to: to)].map { states[$0].faults.conditions } ?? conditions
+    }
+
     /// Heals everything: perfect links, no partition.
     package mutating func clear() {
         setAll(LinkConditions())

@@ -1,76 +1,25 @@
 package import MeshWire
 
-/// The peers that a rule of a running node applies to.
-package enum FaultPeer: Hashable, Sendable {
-    case address(SocketAddress)
-    /// Any address with this port, for nodes on one machine.
-    case port(UInt16)
-    /// A node, whatever its address.
-    case node(NodeID)
-}
-
-/// The packets of a node that a rule applies to.
-package enum FaultDirection: String, CaseIterable, Codable, Sendable {
-    case outgoing = "out"
-    case incoming = "in"
-    case both
-
-    package func includes(_ other: FaultDirection) -> Bool { self == .both || self == other }
-}
-
-/// One impairment of a running node's links.
-package struct FaultRule: Sendable {
-    /// `nil` selects all peers.
-    package var peer: FaultPeer?
-    /// `nil` makes the rule a cut, which takes precedence over all conditions.
-    package var conditions: LinkConditions?
-    package var direction: FaultDirection
-    package var expiry: Instant?
-
-    package init(
-        _ conditions: LinkConditions?,
-        peer: FaultPeer? = nil,
-        direction: FaultDirection,
-        expiry: Instant? = nil
-    ) {
-        self.peer = peer
-        self.conditions = conditions
-        self.direction = direction
-        self.expiry = expiry
-    }
-
-    package var isCut: Bool { conditions == nil }
-
-    fileprivate func matches(_ address: SocketAddress, _ node: NodeID?) -> Bool {
-        switch peer {
-        case nil: true
-        case .address(let other): address == other
-        case .port(let port): address.port == port
-        case .node(let other): node == other
-        }
-    }
-
-    /// Whether this rule hides `older` from every packet, for as long as `older` lasts.
-    fileprivate func supersedes(_ older: FaultRule) -> Bool {
-        isCut == older.isCut && (peer == nil || peer == older.peer)
-            && direction.includes(older.direction)
-            && expiry ?? .distantFuture >= older.expiry ?? .distantFuture
-    }
-}
-
 /// The fault rules of a running node; cuts apply first, and otherwise the newest rule that matches.
 package struct FaultRules: Sendable {
     /// A rule in force, with the state of each link that it has impaired.
     package struct Entry: Sendable {
         package let id: Int
         package fileprivate(set) var rule: FaultRule
+        /// What the rule has done on all its links, under each of its conditions in turn.
+        package fileprivate(set) var periods: [LinkCounters] = [LinkCounters()]
         fileprivate var links: [Link: LinkFaults] = [:]
 
-        /// What the rule has done on all its links.
-        package var counters: LinkCounters {
-            // order: a sum does not depend on it
-            links.values.reduce(into: LinkCounters()) { $0.add($1.counters) }
-        }
+        /// What the rule has done in all.
+        package var counters: LinkCounters { periods.reduce(into: LinkCounters()) { $0.add($1) } }
+
+        fileprivate var current: Period { Period(rule: id, index: periods.count - 1) }
+    }
+
+    /// The time during which one rule had one set of conditions.
+    struct Period: Equatable {
+        fileprivate let rule: Int
+        fileprivate let index: Int
     }
 
     /// Senders that are not authenticated share one link, so that they cannot make the table grow.
@@ -86,6 +35,10 @@ package struct FaultRules: Sendable {
     package private(set) var entries: [Entry] = []
     /// Why the last datagram that had no delivery was dropped.
     package private(set) var lastDrop: DropCause = .blocked
+    /// The conditions that applied to the last datagram that matched a rule.
+    private(set) var lastPeriod: Period?
+    /// Grows whenever a rule begins, changes or ends.
+    private(set) var revision: Int = 0
     private let seed: UInt64
     private var lastID: Int = 0
 
@@ -93,34 +46,41 @@ package struct FaultRules: Sendable {
 
     /// Adds a rule, and removes those that it makes ineffective.
     package mutating func add(_ rule: FaultRule) {
-        entries.removeAll { rule.supersedes($0.rule) }
+        remove { rule.supersedes($0.rule) }
         let hasNoEffect: Bool =
             rule.peer == nil && rule.conditions?.isPerfect == true
             && entries.allSatisfy(\.rule.isCut)
         guard !hasNoEffect else { return }
-        lastID += 1
+        (lastID, revision) = (lastID + 1, revision + 1)
         entries.append(Entry(id: lastID, rule: rule))
     }
 
-    /// Changes the conditions of a rule, which keeps its queues and its counts.
+    /// Changes the conditions of a rule, and begins its next period.
     package mutating func setConditions(_ conditions: LinkConditions, ofRule id: Int) {
         guard let index = entries.firstIndex(where: { $0.id == id }) else { return }
         entries[index].rule.conditions = conditions
+        entries[index].periods.append(LinkCounters())
+        revision += 1
         // order: each link changes alike
         for link in entries[index].links.keys {
             entries[index].links[link]?.conditions = conditions
+            entries[index].links[link]?.clearQueue()
         }
     }
 
     package mutating func remove(where isSelected: (Entry) -> Bool) {
+        let count: Int = entries.count
         entries.removeAll(where: isSelected)
+        revision += count - entries.count
     }
 
     package mutating func expire(now: Instant) {
-        entries.removeAll { $0.rule.expiry ?? .distantFuture <= now }
+        remove { $0.rule.expiry ?? .distantFuture <= now }
     }
 
     /// Returns when the copies of a datagram arrive, or `nil` if no rule applies to it.
+    ///
+    /// The counters take each copy as delivered without delay, until a ``NetworkEmulator`` holds it.
     package mutating func judge(
         byteCount: Int,
         direction: FaultDirection,
@@ -130,16 +90,80 @@ package struct FaultRules: Sendable {
         now: Instant
     ) -> [Delivery]? {
         expire(now: now)
-        func newest(isCut: Bool) -> Int? {
-            entries.lastIndex {
-                $0.rule.isCut == isCut && $0.rule.direction.includes(direction)
-                    && $0.rule.matches(address, node)
-            }
+        let route: NetworkEmulator.Route = .init(direction, address: address, node: node)
+        guard
+            let index = newest(for: route, isCut: true)
+                ?? (cutsOnly ? nil : newest(for: route, isCut: false))
+        else { return nil }
+        let link: Link = openLink(for: route, in: index)
+        let deliveries: [Delivery]? = entries[index].links[link]?.submit(
+            byteCount: byteCount,
+            now: now
+        )
+        if deliveries?.isEmpty == true {
+            lastDrop = entries[index].links[link]?.lastDrop ?? lastDrop
         }
-        guard let index = newest(isCut: true) ?? (cutsOnly ? nil : newest(isCut: false)) else {
-            return nil
+        var done: LinkCounters = entries[index].links[link]?.takeCounters() ?? LinkCounters()
+        done.delay = .zero
+        let period: Period = entries[index].current
+        entries[index].periods[period.index].add(done)
+        lastPeriod = period
+        return deliveries
+    }
+
+    /// Returns the conditions that apply on a route now, apart from cuts.
+    func period(for route: NetworkEmulator.Route) -> Period? {
+        newest(for: route, isCut: false).map { entries[$0].current }
+    }
+
+    /// Moves a datagram from the queue of `earlier` conditions to that of the present ones, if any.
+    mutating func requeue(
+        byteCount: Int,
+        on route: NetworkEmulator.Route,
+        from earlier: Period?,
+        now: Instant
+    ) -> Delivery {
+        if let index = entries.firstIndex(where: { $0.current == earlier }) {
+            let link: Link = openLink(for: route, in: index)
+            entries[index].links[link]?.clearQueue()
         }
-        var link: Link = Link(node: node, direction: direction)
+        let atOnce: Delivery = Delivery(delay: .zero)
+        guard let index = newest(for: route, isCut: false) else { return atOnce }
+        let link: Link = openLink(for: route, in: index)
+        return entries[index].links[link]?.requeue(byteCount: byteCount, now: now) ?? atOnce
+    }
+
+    mutating func countHold(in period: Period) {
+        count(in: period) { ($0.delivered, $0.held) = ($0.delivered - 1, $0.held + 1) }
+    }
+
+    mutating func countOverflow(in period: Period) {
+        count(in: period) { ($0.delivered, $0.overflowed) = ($0.delivered - 1, $0.overflowed + 1) }
+        lastDrop = .overflowed
+    }
+
+    mutating func countRelease(in period: Period, after delay: Duration) {
+        count(in: period) {
+            ($0.held, $0.delivered) = ($0.held - 1, $0.delivered + 1)
+            $0.delay += delay
+        }
+    }
+
+    private mutating func count(in period: Period, _ change: (inout LinkCounters) -> Void) {
+        guard let index = entries.lastIndex(where: { $0.id == period.rule }) else { return }
+        change(&entries[index].periods[period.index])
+    }
+
+    private func newest(for route: NetworkEmulator.Route, isCut: Bool) -> Int? {
+        entries.lastIndex {
+            $0.rule.isCut == isCut && $0.rule.direction.includes(route.direction)
+                && $0.rule.matches(route.address, route.node)
+        }
+    }
+
+    /// Returns the key of a route's link in an entry, after creating that link if necessary.
+    private mutating func openLink(for route: NetworkEmulator.Route, in index: Int) -> Link {
+        var link: Link = Link(node: route.node, direction: route.direction)
         if entries[index].links[link] == nil, entries[index].links.count >= Self.linkLimit {
             link.node = nil
         }
@@ -149,17 +173,10 @@ package struct FaultRules: Sendable {
             entries[index].links[link] = LinkFaults(
                 entries[index].rule.conditions ?? down,
                 seed: seed,
-                from: "\(direction.rawValue) \(entries[index].id)",
+                from: "\(route.direction.rawValue) \(entries[index].id)",
                 to: link.node?.description ?? ""
             )
         }
-        let deliveries: [Delivery]? = entries[index].links[link]?.submit(
-            byteCount: byteCount,
-            now: now
-        )
-        if deliveries?.isEmpty == true {
-            lastDrop = entries[index].links[link]?.lastDrop ?? lastDrop
-        }
-        return deliveries
+        return link
     }
 }

@@ -4,6 +4,8 @@ package import MeshWire
 package struct Delivery: Hashable, Sendable {
     /// How long after it was submitted the datagram arrives.
     package var delay: Duration
+    /// The part of ``delay`` until the datagram has left the bottleneck.
+    var queueing: Duration = .zero
     /// The bits that arrive flipped, counted from bit 0 of byte 0; mostly none.
     package var flippedBits: [Int]
 
@@ -30,22 +32,30 @@ package struct LinkCounters: Hashable, Sendable {
     package var cut: UInt64 = 0
     package var lost: UInt64 = 0
     package var duplicated: UInt64 = 0
+    /// The further copies that duplication made.
+    package var copies: UInt64 = 0
     package var corrupted: UInt64 = 0
     package var overflowed: UInt64 = 0
     package var reordered: UInt64 = 0
     package var delivered: UInt64 = 0
+    /// The datagrams that a ``NetworkEmulator`` still holds.
+    package var held: UInt64 = 0
     /// The sum of the delays of what was delivered.
     package var delay: Duration = .zero
 
     package init() {}
 
     package mutating func add(_ other: LinkCounters) {
-        for count in [
-            \LinkCounters.submitted, \.cut, \.lost, \.duplicated, \.corrupted, \.overflowed,
-            \.reordered, \.delivered,
-        ] {
-            self[keyPath: count] &+= other[keyPath: count]
-        }
+        submitted &+= other.submitted
+        cut &+= other.cut
+        lost &+= other.lost
+        duplicated &+= other.duplicated
+        copies &+= other.copies
+        corrupted &+= other.corrupted
+        overflowed &+= other.overflowed
+        reordered &+= other.reordered
+        delivered &+= other.delivered
+        held &+= other.held
         delay += other.delay
     }
 }
@@ -71,6 +81,7 @@ package struct LinkFaults: Sendable {
 
     private let streams: Streams
     private var ordinal: UInt64 = 0
+    private var requeueCount: UInt64 = 0
     /// The state of the loss chain; `nil` until its first datagram draws it.
     private var isInBadState: Bool?
     private var bucket: PolicerBucket = PolicerBucket()
@@ -122,6 +133,7 @@ package struct LinkFaults: Sendable {
         if streams.duplicate.happens(conditions.duplicate, ordinal) {
             copies += max(1, min(8, conditions.copies))
             counters.duplicated &+= 1
+            counters.copies &+= UInt64(copies - 1)
         }
         for copy in 0..<copies {
             if let delivery = pass(ordinal, copy: UInt64(copy), byteCount, now) {
@@ -130,6 +142,33 @@ package struct LinkFaults: Sendable {
                 counters.delay += delivery.delay
             }
         }
+    }
+
+    /// Returns the counters, and sets them to zero.
+    mutating func takeCounters() -> LinkCounters { exchange(&counters, with: LinkCounters()) }
+
+    /// Forgets the datagrams that wait for the bottleneck, which the caller queues again or elsewhere.
+    mutating func clearQueue() {
+        (queue, traceQueue, slots) = (RateQueue(), TraceQueue(), SlotGate())
+        lastDeparture = Instant(nanoseconds: .min)
+    }
+
+    /// Queues a datagram that other conditions have admitted, even if that exceeds the queue's limit.
+    mutating func requeue(byteCount: Int, now: Instant) -> Delivery {
+        let limit: QueueLimit = conditions.queue
+        if case .packets = limit {
+            conditions.queue = .packets(.max)
+        } else {
+            conditions.queue = .bytes(.max)
+        }
+        let sent: Instant = leaveBottleneck(byteCount, now: now) ?? now
+        conditions.queue = limit
+        requeueCount &+= 1
+        var delivery: Delivery = Delivery(
+            delay: departure(after: sent, streams, ~requeueCount) - now
+        )
+        delivery.queueing = sent - now
+        return delivery
     }
 
     private mutating func isLost(_ ordinal: UInt64) -> Bool {
@@ -167,11 +206,28 @@ package struct LinkFaults: Sendable {
         }
         let conforms: Bool =
             conditions.policer.map { bucket.admits(byteCount, under: $0, now: now) } ?? true
-        guard conforms, var sent = leaveBottleneck(byteCount, now: now) else {
+        guard conforms, let sent = leaveBottleneck(byteCount, now: now) else {
             counters.overflowed &+= 1
             lastDrop = .overflowed
             return nil
         }
+        if sent > now { delivery.queueing = sent - now }
+        var departure = departure(after: sent, streams, ordinal)
+        if streams.reorder.happens(conditions.reorder, ordinal) {
+            departure += min(conditions.reorderBy, .seconds(1))
+            counters.reordered &+= 1
+        }
+        delivery.delay = departure - now
+        return delivery
+    }
+
+    /// Applies the slots, the delay and the jitter to a datagram that leaves the bottleneck at `exit`.
+    private mutating func departure(
+        after exit: Instant,
+        _ streams: Streams,
+        _ ordinal: UInt64
+    ) -> Instant {
+        var sent: Instant = exit
         if let intervals = conditions.slotIntervals {
             sent = slots.release(at: sent, intervals: intervals, stream: streams.slot)
         }
@@ -179,12 +235,7 @@ package struct LinkFaults: Sendable {
         // The simulator shuffles simultaneous events, so ordered datagrams must not tie.
         if conditions.keepsOrder { departure = max(departure, lastDeparture + .nanoseconds(1)) }
         lastDeparture = max(lastDeparture, departure)
-        if streams.reorder.happens(conditions.reorder, ordinal) {
-            departure += min(conditions.reorderBy, .seconds(1))
-            counters.reordered &+= 1
-        }
-        delivery.delay = departure - now
-        return delivery
+        return departure
     }
 
     private mutating func leaveBottleneck(_ byteCount: Int, now: Instant) -> Instant? {

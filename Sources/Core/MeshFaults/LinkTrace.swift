@@ -61,7 +61,8 @@ package struct LinkTrace: Hashable, Sendable {
         Double(times.count * Self.opportunityBytes * 8) * 1000 / Double(period)
     }
 
-    private var period: Int { Int(times[times.count - 1]) }
+    /// The time after which the trace repeats, in milliseconds.
+    package var period: Int { Int(times[times.count - 1]) }
 
     /// Returns the number of opportunities before `elapsed`, which is also the index of the next one.
     package func opportunities(before elapsed: Duration) -> Int {

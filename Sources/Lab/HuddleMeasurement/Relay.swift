@@ -15,15 +15,15 @@ package actor Relay {
     /// Beyond this number, the client that has been silent longest is forgotten.
     private static let clientLimit: Int = 256
 
-    package private(set) var rules: FaultRules
+    /// The datagrams that passed the rules, but for whose client no socket could be opened.
+    package private(set) var unsentCount: Int = 0
+    /// A route's local address is that of its client.
+    private var emulator: NetworkEmulator
     private let loop: EventLoop
     private let listener: UDPSocket
     private let server: SocketAddress
     private var clients: [SocketAddress: Client] = [:]
     private var received: ReceiveBatch = ReceiveBatch()
-    /// The delayed datagrams of each direction, by the address of their client.
-    private var requests: HeldDatagrams = HeldDatagrams()
-    private var replies: HeldDatagrams = HeldDatagrams()
     private var timer: LoopTimer?
 
     package nonisolated var unownedExecutor: UnownedSerialExecutor {
@@ -39,11 +39,13 @@ package actor Relay {
         loop = try EventLoop(name: "huddle-relay")
         listener = try UDPSocket(bind: listen)
         self.server = server
-        self.rules = rules
+        emulator = NetworkEmulator(rules)
     }
 
+    package var rules: FaultRules { emulator.rules }
+
     package func start() throws(SystemError) {
-        timer = loop.makeTimer { [weak self] in self?.assumeIsolated { $0.flush() } }
+        timer = loop.makeTimer { [weak self] in self?.assumeIsolated { $0.forward([]) } }
         _ = try loop.register(listener.descriptor) { [weak self] _ in
             self?.assumeIsolated { $0.receive(for: nil) }
         }
@@ -54,24 +56,20 @@ package actor Relay {
         let socket: UDPSocket? = client.map { clients[$0]?.socket } ?? listener
         socket?.receive(into: &received)
         let now: Instant = loop.now
+        var passed: [NetworkEmulator.Datagram] = []
         received.forEach { bytes, sender in
-            guard client == nil ? admit(sender, now: now) : sender == server else { return }
-            let deliveries: [Delivery] =
-                rules.judge(
-                    byteCount: bytes.byteCount,
-                    direction: client == nil ? .outgoing : .incoming,
-                    address: server,
-                    node: nil,
-                    now: now
-                ) ?? [Delivery(delay: .zero)]
-            if let client {
-                replies.hold(bytes.copied, address: client, deliveries: deliveries, now: now)
-            } else {
-                requests.hold(bytes.copied, address: sender, deliveries: deliveries, now: now)
+            guard client == nil || sender == server else { return }
+            let route: NetworkEmulator.Route = .init(
+                client == nil ? .outgoing : .incoming,
+                address: server,
+                local: client ?? sender
+            )
+            if NetworkEmulator.passesAtOnce(emulator.submit(bytes, on: route, now: now)) {
+                passed.append((route, bytes.copied))
             }
         }
         received.removeAll()
-        flush()
+        forward(passed)
     }
 
     /// Returns whether the client has a socket, after opening one if necessary.
@@ -94,17 +92,24 @@ package actor Relay {
         return true
     }
 
-    private func flush() {
-        var batch: DatagramBatch = DatagramBatch()
-        while let (client, _, bytes, _) = requests.popDue(now: loop.now) {
-            batch.append(bytes, to: .address(server))
-            clients[client]?.socket.send(batch)
-            batch.removeAll()
+    /// Sends the delayed datagrams that are due, and then those that have just passed.
+    private func forward(_ passed: [NetworkEmulator.Datagram]) {
+        var due: [NetworkEmulator.Datagram] = []
+        while let datagram = emulator.popDue(now: loop.now) { due.append(datagram) }
+        var (request, replies): (DatagramBatch, DatagramBatch) = (DatagramBatch(), DatagramBatch())
+        for (route, bytes) in due + passed {
+            guard let client = route.local else { continue }
+            if route.direction == .incoming {
+                replies.append(bytes, to: .address(client))
+            } else if admit(client, now: loop.now) {
+                request.append(bytes, to: .address(server))
+                clients[client]?.socket.send(request)
+                request.removeAll()
+            } else {
+                unsentCount += 1
+            }
         }
-        while let (client, _, bytes, _) = replies.popDue(now: loop.now) {
-            batch.append(bytes, to: .address(client))
-        }
-        listener.send(batch)
-        if let timer { loop.arm(timer, at: earliest(requests.deadline, replies.deadline)) }
+        listener.send(replies)
+        if let timer { loop.arm(timer, at: emulator.deadline) }
     }
 }

@@ -1,5 +1,6 @@
 import MeshCrypto
 import MeshEngine
+import MeshFaults
 import MeshMessaging
 import MeshNet
 import MeshTransport
@@ -131,9 +132,12 @@ struct NodeDriver: ~Copyable {
 
     /// Passes on the packets whose injected delay is over.
     mutating func releaseDelayedPackets() {
-        for (address, local, bytes, _) in network.socket.releaseDue(now: loop.turnInstant) {
+        for (route, bytes) in network.socket.releaseDue(now: loop.turnInstant) {
             isDirty = true
-            engine.handle(.datagram(bytes.raw, from: address, to: local), now: loop.turnInstant)
+            engine.handle(
+                .datagram(bytes.raw, from: route.address, to: route.local),
+                now: loop.turnInstant
+            )
         }
         arm(.delayedPackets, at: network.socket.deadline)
     }

@@ -34,13 +34,14 @@ enum FaultCommand {
             let requested: String = count.requested.map { " (requested \(decimals($0, 1)))" } ?? ""
             parts.append("\(count.realized) \(count.effect)\(requested)")
         }
+        if let held = rule.held, held > 0 { parts.append("\(held) still held") }
         if let delay = rule.meanDelayMilliseconds {
             parts.append("mean delay \(decimals(delay, 1)) ms")
         }
         return parts.joined(separator: ", ")
     }
 
-    fileprivate static func warn(_ text: String) { Terminal.log("huddle: warning: \(text)") }
+    static func warn(_ text: String) { Terminal.log("huddle: warning: \(text)") }
 
     private static func request(_ invocation: Invocation) throws(Failure) -> Request {
         let verb: String = invocation.operands[0]

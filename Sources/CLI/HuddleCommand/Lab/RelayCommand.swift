@@ -38,7 +38,13 @@ enum RelayCommand {
         let ending: Ending = Ending()
         ending.followSignals()
         let code: Int32 = await ending.wait()
-        let list: FaultList = await FaultList(relay.rules.entries, members: [], now: .zero)
+        var list: FaultList = await FaultList(relay.rules.entries, members: [], now: .zero)
+        if case let count = await relay.unsentCount, count > 0 {
+            list.warnings = [
+                "\(count) packets were dropped, because no socket could be opened for them"
+            ]
+        }
+        for warning in list.warnings ?? [] { FaultCommand.warn(warning) }
         let lines: [String] = (list.active ?? []).map {
             "\(FaultCommand.summary($0))\n    \(FaultCommand.realized($0))"
         }

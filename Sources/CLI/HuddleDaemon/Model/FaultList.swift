@@ -27,7 +27,12 @@ package struct FaultList: Codable, Sendable {
         package let conditions: String?
         package let secondsLeft: Double?
         package let packets: UInt64
+        /// With the drops in `counts`, these two add up to `packets` and `extraCopies`.
+        package let delivered: UInt64?
+        package let held: UInt64?
+        package let extraCopies: UInt64?
         package let counts: [Count]
+        /// The measured delay of the delivered packets.
         package let meanDelayMilliseconds: Double?
     }
 
@@ -58,6 +63,9 @@ package struct FaultList: Codable, Sendable {
                 conditions: entry.rule.conditions?.description,
                 secondsLeft: entry.rule.expiry.map { ($0 - now).milliseconds / 1000 },
                 packets: counters.submitted,
+                delivered: counters.delivered,
+                held: counters.held,
+                extraCopies: counters.copies,
                 counts: entry.rule.conditions.map { Self.counts(counters, $0) } ?? [],
                 meanDelayMilliseconds: counters.delay > .zero
                     ? counters.delay.milliseconds / Double(counters.delivered) : nil
@@ -74,7 +82,8 @@ package struct FaultList: Codable, Sendable {
         func count(_ effect: String, _ realized: UInt64) -> Count? {
             realized > 0 ? Count(effect: effect, requested: nil, realized: realized) : nil
         }
-        let copies: Double = Double(done.delivered + done.overflowed)
+        let passed: Double = Double(done.delivered + done.held)
+        let copies: Double = passed + Double(done.overflowed)
         let counts: [Count?] = [
             count("blocked", done.cut),
             count("lost", done.lost, conditions.loss.mean, of: offered),
@@ -86,7 +95,7 @@ package struct FaultList: Codable, Sendable {
             ),
             count("corrupted", done.corrupted, conditions.corrupt, of: copies),
             count("overflowed", done.overflowed),
-            count("reordered", done.reordered, conditions.reorder, of: Double(done.delivered)),
+            count("reordered", done.reordered, conditions.reorder, of: passed),
         ]
         return counts.compactMap { $0 }
     }
