@@ -1,7 +1,6 @@
 import Huddle
 import HuddleConsole
 import HuddleLab
-import MeshFaults
 
 /// `huddle lab diff`: lists the metrics that differ between two result folders.
 enum DiffCommand {
@@ -18,6 +17,14 @@ enum DiffCommand {
             guard let before, let after else { return .infinity }
             return (after - before) / abs(before)
         }
+
+        var difference: RegressionGate.Difference {
+            let omitted: Double? = Metric.valueIfOmitted(metric)
+            guard let old = before ?? omitted, let new = after ?? omitted else {
+                return .init(metric: metric, base: before, interval: nil, isOneSided: true)
+            }
+            return .init(metric: metric, base: old, interval: new - old...new - old)
+        }
     }
 
     private struct Comparison: Encodable {
@@ -28,45 +35,46 @@ enum DiffCommand {
         var onlyInSecond: [String] = []
         /// The comparison of the means, which decides if both experiments were repeated.
         var estimates: [RepeatedComparison.Estimate]?
+        /// The outcome of `--fail-over`.
+        var verdict: RegressionGate.Outcome?
     }
 
     static func run(_ invocation: Invocation) throws(Failure) -> Int32 {
-        var limit: Double?
-        do {
-            limit = try invocation.value("--fail-over").map {
-                try FaultUnits.probability($0, "--fail-over")
-            }
-        } catch {
-            throw .usage("\(error)", command: "lab")
-        }
         let first: ExperimentSummary = try RunDirectory(invocation.operands[1]).readSummary()
         let second: ExperimentSummary = try RunDirectory(invocation.operands[2]).readSummary()
+        let keys: Set<String> = Set((first.runs + second.runs).flatMap(\.metrics.keys))
+        let gate: RegressionGate? = try RegressionGate(invocation, keys: keys)
+        let repeated: RepeatedComparison? = RepeatedComparison(first, second)
         var comparison: Comparison = compare(first, second)
-        if let repeated = RepeatedComparison(first, second) {
-            comparison.estimates = repeated.estimates
-            let notes: [String] = differingFacts(first, second) + repeated.notes
-            Terminal.print(
-                invocation.wantsJSON
-                    ? RunDirectory.json(comparison)
-                    : (notes.map(\.printable) + [repeated.text(limit: limit)]).joined(
-                        separator: "\n"
-                    )
-            )
-            guard let limit else { return ExitCode.success }
-            let isOver: Bool =
-                repeated.estimates.contains { $0.exceeds(limit) } || repeated.hasUnpairedCell
-            return isOver ? ExitCode.expectation : ExitCode.success
-        }
-        if limit != nil, first.seed != second.seed || first.backend != .simulated {
-            comparison.warnings.append(
+        comparison.estimates = repeated?.estimates
+        var doubt: String? =
+            [first.verdict, second.verdict].contains(.invalid) ? "a run is invalid" : nil
+        if repeated == nil, gate != nil,
+            first.seed != second.seed || first.backend != .simulated || second.backend != .simulated
+        {
+            let warning: String =
                 "single runs also differ by chance; give the experiment 'repeat: 5' for confidence intervals"
+            comparison.warnings.append(warning)
+            doubt = doubt ?? "a single run cannot tell a change from chance"
+        }
+        let conclusion: (outcome: RegressionGate.Outcome, text: String, exitCode: Int32)? = gate?
+            .conclude(
+                repeated?.differences ?? comparison.changes.map(\.difference),
+                hasUnpairedRun: repeated?.hasUnpairedCell
+                    ?? comparison.changes.contains { !$0.isPaired },
+                doubt: doubt
             )
-        }
-        Terminal.print(invocation.wantsJSON ? RunDirectory.json(comparison) : text(comparison))
-        let isOver: Bool = comparison.changes.contains { change in
-            limit.map { abs(change.ratio) > $0 } ?? false
-        }
-        return isOver ? ExitCode.expectation : ExitCode.success
+        comparison.verdict = conclusion?.outcome
+        let table: [String] =
+            repeated.map {
+                (differingFacts(first, second) + $0.notes).map(\.printable) + [$0.text(gate: gate)]
+            }
+            ?? [text(comparison)]
+        let lines: [String] = table + (conclusion.map { [$0.text.printable] } ?? [])
+        Terminal.print(
+            invocation.wantsJSON ? RunDirectory.json(comparison) : lines.joined(separator: "\n")
+        )
+        return conclusion?.exitCode ?? ExitCode.success
     }
 
     private static func differingFacts(

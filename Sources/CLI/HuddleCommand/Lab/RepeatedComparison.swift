@@ -15,13 +15,21 @@ struct RepeatedComparison {
         /// Whether every run of one side has the metric, and none of the other.
         var isOneSided: Bool = false
 
-        /// Whether every difference in the interval exceeds this share of the first mean.
-        func exceeds(_ limit: Double) -> Bool {
-            guard let interval, let before else { return isOneSided }
-            return max(interval[0], -interval[1]) > limit * abs(before)
+        /// Whether the interval excludes zero.
+        var differs: Bool { interval.map { max($0[0], -$0[1]) > 0 } ?? isOneSided }
+
+        var difference: RegressionGate.Difference {
+            .init(
+                metric: metric,
+                base: before,
+                interval: interval.map { $0[0]...$0[1] },
+                isOneSided: isOneSided
+            )
         }
     }
 
+    /// All metrics, also those whose means are equal.
+    private(set) var differences: [RegressionGate.Difference] = []
     private(set) var estimates: [Estimate] = []
     /// Describes the cells that have no exact counterpart.
     private(set) var notes: [String] = []
@@ -33,7 +41,7 @@ struct RepeatedComparison {
         guard !old.isEmpty, !new.isEmpty, (old + new).allSatisfy({ $0.count > 1 }) else {
             return nil
         }
-        var differences: [MeanDifference?] = []
+        var means: [MeanDifference?] = []
         for pair in pairUp(old, new, where: { Self.settings($0[0]) == Self.settings($1[0]) }) {
             guard let before = pair.0, let after = pair.1 else {
                 notes += [("first", pair.0), ("second", pair.1)].compactMap { side, runs in
@@ -67,21 +75,22 @@ struct RepeatedComparison {
                     one.isEmpty && other.count == after.count
                     || other.isEmpty && one.count == before.count
                 estimates.append(estimate)
-                differences.append(MeanDifference(one, other))
+                means.append(MeanDifference(one, other))
             }
         }
         // Among many metrics, some would leave their own 95 % interval by chance (Bonferroni's correction).
-        let confidence: Double = 1 - 0.05 / Double(max(differences.count { $0?.varies == true }, 1))
-        for (index, difference) in differences.enumerated() {
+        let confidence: Double = 1 - 0.05 / Double(max(means.count { $0?.varies == true }, 1))
+        for (index, difference) in means.enumerated() {
             estimates[index].interval = difference.map { $0.interval(confidence: confidence) }.map {
                 [$0.lowerBound, $0.upperBound]
             }
         }
+        differences = estimates.map(\.difference)
         estimates.removeAll { $0.before == $0.after }
     }
 
     /// Formats the estimates, and marks those that exceed the limit.
-    func text(limit: Double?) -> String {
+    func text(gate: RegressionGate?) -> String {
         guard !estimates.isEmpty else { return "all metrics are equal" }
         var grid: Grid = Grid(["metric", "first", "second", "change", "95 % interval", "", ""])
         for estimate in estimates {
@@ -97,8 +106,8 @@ struct RepeatedComparison {
                 estimate.before.flatMap { before in estimate.after.map { change($0 - before) } }
                     ?? "-",
                 estimate.interval?.map(change).joined(separator: " to ") ?? "-",
-                limit.map(estimate.exceeds) == true
-                    ? Style.red("OVER") : estimate.exceeds(0) ? "differs" : "",
+                gate?.judge(estimate.difference) == .over
+                    ? Style.red("OVER") : estimate.differs ? "differs" : "",
                 estimate.run.printable,
             ])
         }
@@ -121,10 +130,9 @@ struct RepeatedComparison {
         }
     }
 
-    /// A run omits these counts when they are zero.
     private static func values(_ key: String, _ runs: [RunResult]) -> [Double] {
         runs.compactMap {
-            $0.metrics[key] ?? (key.hasSuffix(".unfinished") || key == "fast.dropped" ? 0 : nil)
+            $0.metrics[key] ?? Metric.valueIfOmitted(key)
         }
     }
 }

@@ -84,6 +84,21 @@ package struct Metric: Sendable {
             || name == "rtt" && ["reliable.rtt", "fast.rtt"].contains(sample.metric)
     }
 
+    /// Returns zero for the counts that a result omits when they are zero.
+    package static func valueIfOmitted(_ key: String) -> Double? {
+        key.hasSuffix(".unfinished") || key == "fast.dropped" ? 0 : nil
+    }
+
+    /// Returns whether a higher value of a key is better, or `nil` if only the user knows.
+    package static func isHigherBetter(_ key: String) -> Bool? {
+        let benefits: [String] = [
+            "bulk.goodput", "bulk.bytes", "bulk.hash_ok", "reliable.delivered", "fast.delivered",
+            "state.acked",
+            "room.members", "reliable.sent", "fast.sent", "state.writes",
+        ]
+        return key.hasPrefix("program.") ? nil : benefits.contains(key)
+    }
+
     /// Formats the value of a key such as `fast.rtt.p99`.
     package static func text(_ value: Double?, of key: String) -> String {
         guard let value else { return "-" }
