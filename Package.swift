@@ -333,7 +333,7 @@ let package = Package(
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
             ],
-            files: ["Browser", "FormatTwo", "FormatFive"]
+            files: ["Browser", "FormatTwo", "FormatFive", "Hunts"]
         ),
         // A SharePlay program as others write them, which the tests run as processes of their own.
         .executableTarget(

@@ -18,12 +18,13 @@ struct LabProgramTests {
         _ script: String,
         in home: Home,
         _ keys: String = "",
-        seconds: Int = 2
+        seconds: Int = 2,
+        grace: String = "60s"
     ) throws -> Program.Outcome {
         try script.write(toFile: "\(home.folder)/p.sh", atomically: true, encoding: .utf8)
         try """
         { duration: "\(seconds)s", backend: "processes", nodes: ["a", "b"],
-          workload: [{ kind: "program", command: ["sh", "p.sh", " $x "] }], \(keys) }
+          workload: [{ kind: "program", command: ["sh", "p.sh", " $x "], grace: "\(grace)" }], \(keys) }
         """.write(toFile: "\(home.folder)/x.json5", atomically: true, encoding: .utf8)
         return try home.run(
             "lab",
@@ -96,8 +97,8 @@ struct LabProgramTests {
         let outcome = try run(
             """
             sleep 600 & echo $$ $! >>pids; echo "$HUDDLE_SOCKET" >socket
-            trap 'echo continued' CONT; trap '' TERM
-            huddle status --json | grep -q "name.:.$HUDDLE_NODE" && echo "started[$1]" >&2
+            trap 'echo continued' CONT; trap 'exit 0' TERM; exec 3>&2 2>/dev/null
+            huddle status --json | grep -q "name.:.$HUDDLE_NODE" && echo "started[$1]" >&3
             echo '{"metric": "Level", "value": -0.00125}'
             while :; do sleep .1; done
             """,
@@ -145,6 +146,18 @@ struct LabProgramTests {
             ("kill -9 $$", "signal 9"),
             (#"echo '{"metric": "x", "value": NaN}'"#, "invalid sample"),
             (#"echo '{"metric": "a b", "value": 1}'"#, "invalid sample"),
+            (#"printf 'waiting... {"metric": "x", "value": 1}\n'"#, "alone on its line"),
+            (#"echo "{'metric': 'x', 'value': 1}""#, "invalid sample"),
+            (#"echo '{"metric": "x", "value": 1}' >&2"#, "a sample on standard error"),
+            ("sleep 600 &", "left work running in the background"),
+            (
+                "setsid sh -c 'while echo; do sleep .1; done' & sleep 600",
+                "outside its process group"
+            ),
+            (
+                #"sh -c 'trap "sleep .2; exit 5" TERM; sleep 600 & wait'; :"#,
+                "status 5 of a background process"
+            ),
             (#"trap 'printf "\033[2Jlast"; exit 7' TERM; sleep 600 & wait"#, #"| \u{1B}[2Jlast"#),
         ]
     )
@@ -156,5 +169,35 @@ struct LabProgramTests {
             outcome.code == 3 && outcome.output.contains(cause),
             "\(outcome.output)\(outcome.errors)"
         )
+    }
+
+    @Test("a program passes only if it ends within its grace time", arguments: ["0.2s", "60s"])
+    func grace(time: String) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try run(
+            "trap 'sleep 3; exit 0' TERM; sleep 600 & wait",
+            in: home,
+            seconds: 3,
+            grace: time
+        )
+        #expect(outcome.code == (time == "60s" ? 0 : 3), "\(outcome.output)\(outcome.errors)")
+        #expect(outcome.output.contains("after SIGTERM") == (time != "60s"))
+    }
+
+    @Test(
+        "a bad sample counts although its node is stopped",
+        arguments: ["kill", "power-cut", "leave"]
+    )
+    func badSampleBefore(fault: String) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try run(
+            #"[ $HUDDLE_NODE = a ] || echo '{"metric": "x", "value": NaN}'; sleep 600"#,
+            in: home,
+            #"timeline: [{ at: "3s", fault: "\#(fault)", node: "b" }]"#,
+            seconds: 5
+        )
+        #expect(outcome.code == 3 && outcome.output.contains("invalid sample"), "\(outcome.output)")
     }
 }

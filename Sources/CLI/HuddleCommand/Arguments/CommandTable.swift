@@ -604,13 +604,16 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "lab",
-        operands: "sweep|new|check|run|diff|relay [PATH...]",
+        operands: "sweep|new|check|run|hunt|diff|relay [PATH...]",
         summary: "run latency and loss experiments",
         discussion: [
             "'sweep' measures both lanes between two nodes, for each combination of --loss and "
                 + "--rtt. 'new FILE' creates an experiment file, 'check FILE' validates one, and "
                 + "'run FILE' performs it. 'diff DIR DIR' compares two results. The exit status "
                 + "is 3 if an expectation fails, and 1 if the requested faults did not happen.",
+            "'hunt FILE' runs an experiment with new random 'faults' until it fails. It then shrinks the "
+                + "schedule, writes smallest.json5 and a report, and exits with 3. Faults affect only what "
+                + "programs send through their node, not sockets that they open themselves.",
             "If both experiments have 'repeat', 'diff' compares the means over their seeds, and "
                 + "--fail-over applies only to a change whose whole confidence interval exceeds it.",
             "'relay' forwards any program's datagrams from --listen to --to, and the replies back. Both take "
@@ -622,15 +625,19 @@ let commandTable: [CommandSpecification] = [
         examples: [
             "huddle lab sweep --loss 0%,5%,20% --rtt 10ms,100ms --out results",
             "huddle lab run first.json5 --backend ssh --hosts ada,bob",
+            "huddle lab hunt counter.json5 --allow-programs --for 5min",
             "huddle lab relay --listen 9000 --to 2112 --fault 'rtt 80ms loss 2%'",
         ],
         operandCount: 1...3,
-        verbs: ["sweep", "new", "check", "run", "diff", "relay", "agent"],
+        verbs: ["sweep", "new", "check", "run", "hunt", "diff", "relay", "agent"],
         options: [
             .value("--out", "DIR", "write the results and report.html to this folder"),
             .flag("--pcap", "also write each node's decrypted packets to that folder"),
-            .flag("--allow-programs", "run: let the file start the commands that it names"),
-            .value("--seed", "N", "seed of the faults (default: the file's, or 1)"),
+            .flag("--allow-programs", "run, hunt: let the file start the commands that it names"),
+            .value("--seed", "N", "seed of the faults (default: the file's, or 1; hunt: random)"),
+            .value("--runs", "N", "hunt: stop after this many runs have passed (default: 100)"),
+            .value("--for", "TIME", "hunt: search for this long instead"),
+            .value("--jobs", "N", "hunt: runs at a time (default: as the machine keeps up)"),
             .value(
                 "--backend",
                 "NAME",
@@ -645,6 +652,8 @@ let commandTable: [CommandSpecification] = [
             .value("--rate", "LIST", "sweep: link rates (default: 10Mbit/s)"),
             .value("--duration", "TIME", "sweep: length of each run (default: 15s)"),
             .value("--fail-over", "PERCENT", "diff: exit with 3 if a metric changes by more"),
+            .flag("--strict", "diff: also fail if that is inconclusive, and ignore improvements"),
+            .value("--metrics", "LIST", "diff: only these metrics decide, as in fast.loss,bulk"),
             .value("--listen", "ADDRESS", "relay: where clients send"),
             .value("--to", "ADDRESS", "relay: the server"),
             .value("--fault", "TEXT", "relay: conditions, as for 'huddle fault'", repeatable: true),

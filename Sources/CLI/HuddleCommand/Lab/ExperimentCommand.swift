@@ -1,11 +1,7 @@
 import Foundation
-import Glibc
 import Huddle
 import HuddleConsole
 import HuddleLab
-import MeshNet
-import MeshWire
-import Synchronization
 
 /// `huddle lab run`: performs an experiment, prints its outcome and writes its results.
 enum ExperimentCommand {
@@ -23,12 +19,7 @@ enum ExperimentCommand {
         describe: (ExperimentSummary) -> String
     ) async throws(Failure) -> Int32 {
         var experiment: Experiment = given
-        experiment.seed = try invocation.number("--seed", in: 0...UInt64.max) ?? given.seed
-        experiment.backend =
-            try invocation.choice("--backend", BackendKind.init)
-            ?? (invocation.has("--hosts") ? .ssh : given.backend)
-        let hosts: RemoteHosts? = try hosts(invocation, backend: experiment.backend)
-        try checkPrograms(of: experiment, isAllowed: invocation.has("--allow-programs"))
+        let hosts: RemoteHosts? = try apply(invocation, to: &experiment)
         guard invocation.has("--out") || !invocation.has("--pcap") else {
             throw .usage("--pcap needs --out DIR for its files", command: "lab")
         }
@@ -38,10 +29,8 @@ enum ExperimentCommand {
             ["huddle", "lab"] + invocation.operands
             + invocation.words(except: ["--out", "--pcap", "--json", "--seed"])
             + ["--seed", "\(experiment.seed)"]
-        let progress: ProgressLine = ProgressLine(
-            runs: experiment.runCount,
-            seconds: experiment.duration
-        )
+        let progress: ProgressLine = ProgressLine()
+        let (runs, seconds): (Int, String) = (experiment.runCount, significant(experiment.duration))
         let result: ExperimentResult
         do {
             defer { progress.clear() }
@@ -50,16 +39,20 @@ enum ExperimentCommand {
                 hosts: hosts,
                 directory: directory,
                 capturesPackets: invocation.has("--pcap"),
-                replay: replay.map(quoted).joined(separator: " "),
-                progress: progress.show
-            )
+                replay: replay.map(quoted).joined(separator: " ")
+            ) { run, time in
+                progress.show("run \(run + 1) of \(runs): \(Int(time)) of \(seconds) s")
+            }
         }
         let summary: ExperimentSummary = result.summary
         if !invocation.wantsJSON {
             let source: String =
                 summary.backend == .simulated ? "simulated" : "real, \(summary.backend)"
+            let caveat: String =
+                summary.runs.contains { $0.warnings != nil }
+                ? "; warning: the machine did not keep the requested times" : ""
             Terminal.print(
-                "\(describe(summary))\n\n\(summary.name.printable): \(summary.verdict) (\(source))"
+                "\(describe(summary))\n\n\(summary.name.printable): \(summary.verdict) (\(source))\(caveat)"
             )
             Terminal.print(Style.dim("replay: \(summary.replay.printable)"))
         }
@@ -71,6 +64,20 @@ enum ExperimentCommand {
         }
         return [.passed: ExitCode.success, .failed: ExitCode.expectation][summary.verdict]
             ?? ExitCode.failure
+    }
+
+    /// Applies the seed and the backend of `invocation`, checks that programs may run, and returns any hosts.
+    static func apply(
+        _ invocation: Invocation,
+        to experiment: inout Experiment
+    ) throws(Failure) -> RemoteHosts? {
+        experiment.seed = try invocation.number("--seed", in: 0...UInt64.max) ?? experiment.seed
+        experiment.backend =
+            try invocation.choice("--backend", BackendKind.init)
+            ?? (invocation.has("--hosts") ? .ssh : experiment.backend)
+        let hosts: RemoteHosts? = try hosts(invocation, backend: experiment.backend)
+        try checkPrograms(of: experiment, isAllowed: invocation.has("--allow-programs"))
+        return hosts
     }
 
     /// Quotes a word for the shell, if it needs that.
@@ -167,36 +174,13 @@ enum ExperimentCommand {
             $0.isEmpty
                 ? [] : ["last output of the failed program:"] + $0.map { "  | \($0)".printable }
         }
-        return
-            ([heading, verdicts] + output + [figures.text] + (links + run.problems).map(\.printable))
+        let faults: [String] = (run.faults ?? []).map { "random fault: \($0)".printable }
+        let notes: [String] = links + run.problems + (run.warnings ?? []).map { "warning: \($0)" }
+        let parts: [[String]] = [
+            [heading], faults, [verdicts], output, [figures.text], notes.map(\.printable),
+        ]
+        return parts.joined()
             .filter { !$0.isEmpty }
             .joined(separator: "\n")
-    }
-}
-
-/// Shows progress on standard error: in place on a terminal, and otherwise as a line every 10 s.
-private final class ProgressLine: Sendable {
-    private let runs: Int
-    private let seconds: Double
-    private let isTerminal: Bool = isatty(2) == 1
-    private let last: Mutex<Instant> = Mutex(SystemClock.now())
-
-    init(runs: Int, seconds: Double) { (self.runs, self.seconds) = (runs, seconds) }
-
-    @Sendable
-    func show(run: Int, time: Double) {
-        last.withLock { last in
-            guard SystemClock.now() - last >= .milliseconds(isTerminal ? 200 : 10_000) else {
-                return
-            }
-            last = SystemClock.now()
-            let line: String =
-                "run \(run + 1) of \(runs): \(Int(time)) of \(significant(seconds)) s"
-            writeAll((isTerminal ? "\r\(line)\u{1b}[K" : line + "\n").utf8, to: 2)
-        }
-    }
-
-    func clear() {
-        if isTerminal { writeAll("\r\u{1b}[K".utf8, to: 2) }
     }
 }

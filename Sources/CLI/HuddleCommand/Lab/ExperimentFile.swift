@@ -36,6 +36,9 @@ enum ExperimentFile {
             "state.lost_writes == 0",
           ],
 
+          // Random faults besides the timeline, for 'huddle lab hunt':
+          // faults: { kinds: ["partition", "kill", "pause", "link"], count: 4 },
+
           // One run for each combination:
           // matrix: { loss: ["0%", "5%"], rtt: ["10ms", "50ms"] },
         }

@@ -12,7 +12,11 @@ enum LabCommand {
         "new": ("FILE", []),
         "check": ("FILE", []),
         "run": ("FILE", running + ["--allow-programs"]),
-        "diff": ("DIR DIR", ["--fail-over"]),
+        "hunt": (
+            "FILE",
+            running.filter { $0 != "--pcap" } + ["--allow-programs", "--runs", "--for", "--jobs"]
+        ),
+        "diff": ("DIR DIR", ["--fail-over", "--strict", "--metrics"]),
         "relay": ("", ["--listen", "--to", "--fault", "--direction", "--seed"]),
         "agent": ("", ["--remote"]),
     ]
@@ -38,6 +42,7 @@ enum LabCommand {
         case "new": try ExperimentFile.create(invocation.operands.dropFirst().first)
         case "check": try ExperimentFile.check(invocation)
         case "run": return try await ExperimentCommand.run(invocation)
+        case "hunt": return try await HuntCommand.run(invocation)
         case "diff": return try DiffCommand.run(invocation)
         case "relay": return try await RelayCommand.run(invocation)
         default:

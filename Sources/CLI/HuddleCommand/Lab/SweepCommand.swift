@@ -79,7 +79,7 @@ enum SweepCommand {
         }
         return grid.text + "\n"
             + Style.dim(
-                "times are round trips; loss applies to each direction; a sender's drops are not loss"
+                "times are round trips; loss applies to each direction; lost includes dropped"
             )
     }
 }

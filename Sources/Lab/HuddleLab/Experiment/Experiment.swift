@@ -1,3 +1,4 @@
+import Foundation
 import Huddle
 import MeshFaults
 
@@ -13,6 +14,7 @@ package struct Experiment: Sendable {
     }
 
     private enum Consistency: String, CaseIterable { case available, majority }
+    private enum TraceOffset: String, CaseIterable { case none, random }
 
     package static let byteLimit: Int = 1 << 20
     private static let runLimit: Int = 100
@@ -28,9 +30,16 @@ package struct Experiment: Sendable {
     let nodes: NodeNames
     private(set) var requiresMajority: Bool = false
     private(set) var isDurable: Bool = false
-    /// The folder of the file, from which its traces are read and in which its programs run.
+    /// The folder from which the traces are read, and in which the programs run.
     let folder: String
     let traces: TraceLibrary
+    /// The file as it was read.
+    let source: JSON5
+    /// Whether each seed begins the traces at another point.
+    private(set) var offsetsTraces: Bool = false
+    private(set) var randomTimeline: RandomTimeline?
+    /// The command that judges the history of a run.
+    private(set) var check: [String]?
     private(set) var programs: [Program] = []
     private(set) var workloads: [Workload] = []
     private(set) var timeline: Timeline
@@ -40,16 +49,37 @@ package struct Experiment: Sendable {
     package var nodeCount: Int { nodes.all.count }
     package var runCount: Int { cells.count * repeats }
     /// The commands that a run starts.
-    package var commands: [String] { programs.map(\.text) }
+    package var commands: [String] {
+        programs.map(\.text) + [check?.joined(separator: " ")].compactMap { $0 }
+    }
+    /// Whether the file sets its own seed.
+    package var hasSeed: Bool { source["seed"] != nil }
 
     package init(parsing text: String, folder: String = ".") throws(FileError) {
-        (self.folder, traces) = (folder, TraceLibrary(folder: folder))
         let root: JSON5 = try JSON5.parse(text)
+        let own: String = try Self.resolve(root["folder"], from: folder)
+        try self.init(root, folder: own, traces: TraceLibrary(folder: own))
+        if let place = root["faults"] {
+            do {
+                _ = try fixed(
+                    cell: 0,
+                    seed: seed,
+                    faults: randomTimeline?.entries(seed: seed) ?? []
+                )
+            } catch {
+                throw place.error(error.message)
+            }
+        }
+    }
+
+    private init(_ root: JSON5, folder: String, traces: TraceLibrary) throws(FileError) {
+        (source, self.folder, self.traces) = (root, folder, traces)
         let fields: Fields = try Fields(
             root,
             keys: [
                 "lab", "name", "seed", "backend", "duration", "warmup", "repeat", "nodes", "room",
-                "links", "workload", "timeline", "expect", "matrix",
+                "links", "workload", "timeline", "expect", "matrix", "faults", "check", "folder",
+                "trace_offset",
             ]
         )
         if let version = fields["lab"], try version.text() != "1" {
@@ -77,6 +107,15 @@ package struct Experiment: Sendable {
         try readCells(links: fields["links"], matrix: fields["matrix"])
         for item in try fields["workload"]?.list(limit: 32) ?? [] { try readWorkload(item) }
         for item in try fields["expect"]?.list(limit: 100) ?? [] { try readExpectation(item) }
+        try readRandomness(fields)
+        if let place = fields["check"] {
+            check = try place.command()
+            guard !programs.isEmpty else {
+                throw place.error(
+                    "a check reads what programs print, so it needs a 'program' workload"
+                )
+            }
+        }
         warnings += timeline.omissions
         if timeline.faults.contains(where: {
             $0.kind.stopsNode && $0.end ?? 0 > duration
@@ -86,6 +125,43 @@ package struct Experiment: Sendable {
                 at: fields["timeline"]
             )
         }
+    }
+
+    /// Returns the experiment of a single run, with these entries in place of its random faults.
+    func fixed(cell: Int, seed: UInt64, faults: [JSON5]) throws(FileError) -> Experiment {
+        var root: JSON5 = source
+        let parameters: [Parameter] = cells[cell].parameters
+        root["matrix"] =
+            parameters.isEmpty
+            ? nil : .object(parameters.map { ($0.key, .array([.string($0.value)])) })
+        root["repeat"] = nil
+        root["faults"] = nil
+        root["seed"] = .word("\(seed)")
+        root["backend"] = .string(backend.rawValue)
+        root["timeline"] = .array(
+            try (source["timeline"]?.list(limit: Timeline.limit) ?? []) + faults
+        )
+        return try Experiment(root, folder: folder, traces: traces)
+    }
+
+    private static func resolve(_ place: JSON5?, from folder: String) throws(FileError) -> String {
+        guard let place else { return folder }
+        let text: String = try place.text()
+        let path: String = text.hasPrefix("/") ? text : "\(folder)/\(text)"
+        guard !text.utf8.contains(0), FileManager.default.fileExists(atPath: path + "/.") else {
+            throw place.error("there is no folder \(path)")
+        }
+        return path
+    }
+
+    private mutating func readRandomness(_ fields: Fields) throws(FileError) {
+        if let place = fields["faults"] {
+            randomTimeline = try RandomTimeline(place, nodes: nodes, duration: duration)
+            if fields["backend"] == nil, !programs.isEmpty { backend = .processes }
+        }
+        guard let place = fields["trace_offset"] else { return }
+        offsetsTraces = try place.choice("trace offset") == TraceOffset.random
+        if offsetsTraces, traces.files.isEmpty { warn("no link has a trace", at: place) }
     }
 
     private mutating func readCells(links list: JSON5?, matrix: JSON5?) throws(FileError) {

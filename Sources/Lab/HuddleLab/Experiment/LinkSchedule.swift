@@ -7,7 +7,7 @@ struct LinkPhase: Codable, Sendable {
     /// The conditions in the words of the file.
     let text: String
     /// When its trace began, if it has one.
-    let traceStart: Double
+    var traceStart: Double
 }
 
 /// The conditions of every link throughout one run.
@@ -45,6 +45,39 @@ struct LinkSchedule: Sendable {
 
     /// The longest one-way delay of any link at any time.
     var longestDelay: Duration { conditions.values.map { $0.delay + $0.jitter }.max() ?? .zero }
+
+    /// Whether the conditions of a link change at exactly this time.
+    func changes(_ pair: NodePair, at time: Double) -> Bool {
+        let list: [LinkPhase] = phases[pair] ?? []
+        return zip(list, list.dropFirst()).contains {
+            $1.start == time && ($0.text != $1.text || $0.traceStart != $1.traceStart)
+        }
+    }
+
+    /// Whether a link only delays at this time: it drops nothing, and its capacity has no limit.
+    func onlyDelays(_ pair: NodePair, at time: Double) -> Bool {
+        guard let phase = phases[pair]?.last(where: { $0.start <= time }),
+            var link = conditions[phase.text]
+        else { return true }
+        (link.delay, link.jitter, link.distribution, link.keepsOrder) = (
+            .zero, .zero, .uniform, false
+        )
+        if link.loss.mean == 0 { link.loss = .none }
+        return link.isPerfect
+    }
+
+    /// Makes every trace begin at this share of its length, from 0 to 1.
+    mutating func offsetTraces(by share: Double) {
+        phases = phases.mapValues { [conditions] list in
+            list.map { phase in
+                var moved: LinkPhase = phase
+                moved.traceStart -=
+                    (share * Double(conditions[phase.text]?.trace?.period ?? 0)).rounded(.down)
+                    / 1000
+                return moved
+            }
+        }
+    }
 
     /// Returns the mean capacity of a link during an interval, in bits per second; infinite without a limit.
     func capacity(of pair: NodePair, during interval: Range<Double>) -> Double {

@@ -104,6 +104,8 @@ struct NodePair: Hashable, Codable, Sendable {
     let from: Int
     let to: Int
 
+    var reversed: NodePair { NodePair(from: to, to: from) }
+
     static func all(from senders: [Int], to receivers: [Int], both: Bool = false) -> [NodePair] {
         senders.flatMap { from in
             receivers.filter { $0 != from }.map { NodePair(from: from, to: $0) }

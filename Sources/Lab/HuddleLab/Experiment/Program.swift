@@ -4,13 +4,39 @@ struct Program: Codable, Sendable {
     let nodes: [Int]
     let start: Double
     let end: Double
+    /// The seconds between SIGTERM and SIGKILL.
+    let grace: Double
+    /// Whether the run waits until the program prints `{"ready": true}`.
+    let saysReady: Bool
 
     init(_ workload: Workload, _ fields: Fields) throws(FileError) {
         let place: JSON5 = try fields.require("command")
-        guard case .array = place.content, case let items = try place.list(limit: 256),
-            !items.isEmpty
-        else {
-            throw place.error(
+        command = try place.command()
+        guard workload.start < workload.end else {
+            throw place.error("this program has no time to run")
+        }
+        (nodes, start, end) = (workload.senders, workload.start, workload.end)
+        grace = try fields["grace"]?.seconds() ?? 2
+        guard grace > 0, grace <= 60 else {
+            throw try fields.require("grace").error(
+                "the grace time must be above zero, and at most 60s"
+            )
+        }
+        saysReady = try fields["ready"]?.flag() ?? false
+        if saysReady, start > 0 {
+            try fields.reject(["at"], for: "a program with 'ready', which starts before the run")
+        }
+    }
+
+    /// The command on one line, for people.
+    var text: String { command.joined(separator: " ") }
+}
+
+extension JSON5 {
+    /// Reads a program and its arguments.
+    func command() throws(FileError) -> [String] {
+        guard case .array = content, case let items = try list(limit: 256), !items.isEmpty else {
+            throw error(
                 "expected a program and its arguments, such as [\"python3\", \"player.py\"]"
             )
         }
@@ -27,12 +53,6 @@ struct Program: Codable, Sendable {
             }
             words.append(word)
         }
-        guard workload.start < workload.end else {
-            throw place.error("this program has no time to run")
-        }
-        (command, nodes, start, end) = (words, workload.senders, workload.start, workload.end)
+        return words
     }
-
-    /// The command on one line, for people.
-    var text: String { command.joined(separator: " ") }
 }

@@ -14,7 +14,7 @@ struct Workload: Codable, Sendable {
     private static let specificKeys: KeyValuePairs<Kind, [String]> = [
         .echo: ["to", "rate", "size", "lane"], .stream: ["to", "rate", "size", "lane"],
         .bulk: ["to", "bytes"], .state: ["rate", "size", "keys"], .churn: ["every", "down", "by"],
-        .program: ["command"],
+        .program: ["command", "grace", "ready"],
     ]
 
     let kind: Kind

@@ -1,7 +1,5 @@
 import Huddle
 package import HuddleConsole
-import HuddleTesting
-import MeshFaults
 
 /// The judgment of a run; `invalid` means that the requested faults did not happen.
 package enum Verdict: String, Codable, Sendable { case passed, failed, invalid }
@@ -13,6 +11,10 @@ package struct RunResult: Codable, Sendable {
     package let seed: UInt64
     package let verdict: Verdict
     package let problems: [String]
+    /// What makes the figures less accurate, such as a machine that was too busy.
+    package let warnings: [String]?
+    /// The timeline entries that the seed drew for the file's random faults.
+    package let faults: [String]?
     package let expectations: [Check]
     /// Keyed as in expectations; times are in milliseconds and rates in bits per second.
     ///
@@ -30,26 +32,26 @@ struct Run: Sendable {
     let samples: [Sample]
     let history: RoomHistory
     let schedule: LinkSchedule
+    /// The JSON lines of the programs.
+    let lines: [History.Line]
 
-    init(_ records: [Record], of experiment: Experiment, cell: Experiment.Cell, seed: UInt64) {
+    init(_ records: [Record], of trial: Trial, lines: [History.Line] = [], check: Check? = nil) {
+        let experiment: Experiment = trial.experiment
         let history: RoomHistory = RoomHistory(records, of: experiment)
         let programs: ProgramResults = ProgramResults(records, of: experiment)
         let samples: [Sample] =
             (history.samples + programs.samples
-            + MessageSamples(records, of: experiment, history: history).samples
+            + MessageSamples(records, of: experiment, links: trial.links, history: history).samples
             + WriteSamples(records, of: experiment, history: history).samples)
             .sorted { $0.time < $1.time }
-        (self.history, self.samples, schedule) = (history, samples, cell.links)
-        let (links, blocked) = LinkResult.all(
-            records,
-            schedule: cell.links,
-            names: experiment.nodes.all
-        )
+        (self.history, self.samples, schedule, self.lines) = (history, samples, trial.links, lines)
+        let audit: LinkAudit = LinkAudit(records, of: experiment, schedule: trial.links)
+        let timing: Punctuality = Punctuality(records, of: experiment, links: trial.links)
         let problems: [String] =
-            links.compactMap(\.problem) + history.problems
+            audit.problems + history.problems + timing.problems
             + experiment.timeline.omissions.map(\.message)
         let checks: [Check] =
-            programs.checks
+            programs.checks + (check.map { [$0] } ?? [])
             + experiment.expectations.map { expectation in
                 let evidence: Evidence = Evidence(
                     for: expectation,
@@ -60,15 +62,16 @@ struct Run: Sendable {
                 return Check(expectation, evidence: evidence)
             }
         result = RunResult(
-            parameters: cell.parameters
-                + (experiment.repeats > 1 ? [Parameter(key: "seed", value: "\(seed)")] : []),
-            seed: seed,
+            parameters: trial.parameters,
+            seed: trial.seed,
             verdict: !problems.isEmpty ? .invalid : checks.allSatisfy(\.passed) ? .passed : .failed,
             problems: problems,
+            warnings: timing.warnings.isEmpty ? nil : timing.warnings,
+            faults: trial.drawnFaults?.map(\.compactText),
             expectations: checks,
             metrics: Self.summarize(samples, from: experiment.warmup),
-            links: links,
-            blockedPackets: blocked
+            links: audit.links,
+            blockedPackets: audit.blocked
         )
     }
 
@@ -135,39 +138,27 @@ package struct ExperimentResult: Sendable {
     ) async throws(Failure) {
         var runs: [Run] = []
         for number in 0..<experiment.runCount {
-            let cell: Experiment.Cell = experiment.cells[number / experiment.repeats]
-            let seed: UInt64 = experiment.seed &+ UInt64(number % experiment.repeats)
-            let files: RunFiles? = directory.map {
-                RunFiles(
-                    folder: $0.path + (experiment.runCount > 1 ? "/run-\(number + 1)" : ""),
-                    names: experiment.nodes.all,
-                    capturesPackets: capturesPackets
-                )
+            let trial: Trial = try Trial(
+                experiment,
+                cell: number / experiment.repeats,
+                seed: experiment.seed &+ UInt64(number % experiment.repeats)
+            )
+            let folder: String? = directory.map {
+                $0.path + (experiment.runCount > 1 ? "/run-\(number + 1)" : "")
             }
-            let perform: @Sendable (any Backend) async -> Result<[Record], Failure> = { backend in
-                var runner: Runner = Runner(
-                    experiment,
-                    cell: cell,
-                    seed: seed,
-                    backend: backend,
-                    files: files
-                ) {
-                    progress(number, $0)
-                }
-                return await runner.run()
+            let run: Run = try await trial.perform(
+                hosts: hosts,
+                folder: folder,
+                capturesPackets: capturesPackets
+            ) {
+                progress(number, $0)
             }
-            let outcome: Result<[Record], Failure>
-            if experiment.backend == .simulated {
-                let simulation: Simulation = Simulation(seed: seed, isOrdered: true)
-                outcome = await simulation.drive {
-                    await perform(SimulatedBackend(simulation: simulation))
-                }
-            } else {
-                outcome = await perform(ProcessBackend(hosts: hosts))
-            }
-            try files?.close()
-            runs.append(Run(try outcome.get(), of: experiment, cell: cell, seed: seed))
+            runs.append(run)
         }
+        self.init(runs, of: experiment, replay: replay)
+    }
+
+    init(_ runs: [Run], of experiment: Experiment, replay: String) {
         let verdicts: [Verdict] = runs.map(\.result.verdict)
         (self.experiment, self.runs) = (experiment, runs)
         summary = ExperimentSummary(

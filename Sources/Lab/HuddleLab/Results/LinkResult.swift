@@ -5,72 +5,45 @@ import MeshWire
 
 /// The requested and realized faults of the links that share one set of conditions.
 package struct LinkResult: Codable, Sendable {
+    /// What became of the packets and their extra copies, besides the queue drops.
+    package struct Outcomes: Codable, Sendable {
+        package let extraCopies: UInt64
+        package let delivered: UInt64
+        package let held: UInt64
+        package let lost: UInt64
+        /// Dropped by `down`, `outage` or `mtu`.
+        package let blocked: UInt64
+    }
+
     package let links: String
     package let conditions: String
     package let packets: UInt64
     package let requestedLossPercent: Double
+    /// The share of the packets that were not blocked.
     package let realizedLossPercent: Double
     /// Half the width of the interval in which the realized loss lies in 95 % of runs.
     package let lossIntervalPercent: Double
     package let requestedDelayMilliseconds: Double
-    /// The mean delay that was applied, including the time in a `rate` queue.
+    /// The mean of the measured delays, including the time in a `rate` queue.
     package let realizedDelayMilliseconds: Double
     package let queueDrops: UInt64
+    /// Older results do not have these.
+    package let outcomes: Outcomes?
 
-    /// Why these figures make the run invalid, if they do.
-    var problem: String? {
-        guard packets > 0 else { return "no packet matched '\(conditions)' on \(links)" }
+    /// Whether the realized loss is five standard deviations from the request.
+    var isLossImplausible: Bool {
+        let offered: Double = Double(packets - (outcomes?.blocked ?? 0))
         let sigmas: Double =
             abs(realizedLossPercent - requestedLossPercent) / (lossIntervalPercent / 1.96)
         // The normal approximation needs a number of losses.
-        guard Double(packets) * requestedLossPercent >= 5000, sigmas > 5,
-            case let settings = ConditionsParser.removingTrace(from: conditions).rest,
-            !settings.contains("down"), !settings.contains("mtu")
-        else { return nil }
-        return
-            "the loss on \(links) was \(decimals(realizedLossPercent, 2)) %, far from the request"
+        return offered * requestedLossPercent >= 5000 && sigmas > 5
     }
 
-    /// Returns the results, and the number of packets that partitions dropped.
-    static func all(
-        _ records: [Record],
-        schedule: LinkSchedule,
-        names: [String]
-    ) -> (links: [LinkResult], blocked: UInt64) {
-        var reports: [[[[String: LinkTotals]]]] = names.map { _ in [] }
-        var blocked: UInt64 = 0
-        for record in records {
-            guard case .links(let totals, let dropped) = record.event else { continue }
-            reports[record.node].append(totals)
-            blocked &+= dropped
-        }
-        let pairs: [NodePair] = NodePair.all(from: Array(names.indices), to: Array(names.indices))
-        var groups: [String: [NodePair]] = [:]
-        for pair in pairs {
-            for text in Set(schedule.phases[pair]?.map(\.text) ?? []) {
-                groups[text, default: []].append(pair)
-            }
-        }
-        let links: [LinkResult] = groups.map { text, pairs in
-            let label: String =
-                pairs.count > 2
-                ? "\(pairs.count) links"
-                : pairs.map { "\(names[$0.from]) → \(names[$0.to])" }.joined(separator: ", ")
-            let totals: LinkTotals = pairs.flatMap { pair in
-                reports[pair.to].compactMap { $0[pair.from][text] }
-            }.reduce(LinkTotals(), +)
-            return LinkResult(label, text, schedule.conditions[text] ?? LinkConditions(), totals)
-        }
-        return (
-            links.sorted { $0.conditions < $1.conditions },
-            blocked
-        )
-    }
-
-    private init(_ label: String, _ text: String, _ requested: LinkConditions, _ totals: LinkTotals)
-    {
+    init(_ label: String, _ text: String, _ requested: LinkConditions, _ totals: LinkTotals) {
         (links, conditions, packets, queueDrops) = (label, text, totals.packets, totals.overflowed)
-        let (mean, count): (Double, Double) = (requested.loss.mean, Double(max(packets, 1)))
+        let (mean, count): (Double, Double) = (
+            requested.loss.mean, Double(max(packets - totals.blocked, 1))
+        )
         var correlation: Double = 0
         if case .gilbertElliott(let chain) = requested.loss {
             correlation = 1 - chain.enterBad - chain.leaveBad
@@ -82,5 +55,12 @@ package struct LinkResult: Codable, Sendable {
         lossIntervalPercent = 196 * variance.squareRoot()
         requestedDelayMilliseconds = requested.delay.milliseconds
         realizedDelayMilliseconds = totals.delayMilliseconds / Double(max(totals.delivered, 1))
+        outcomes = Outcomes(
+            extraCopies: totals.copies,
+            delivered: totals.delivered,
+            held: totals.held,
+            lost: totals.lost,
+            blocked: totals.blocked
+        )
     }
 }

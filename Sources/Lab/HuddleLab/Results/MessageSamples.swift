@@ -15,7 +15,8 @@ struct MessageSamples {
     private let experiment: Experiment
     private let history: RoomHistory
 
-    init(_ records: [Record], of experiment: Experiment, history: RoomHistory) {
+    init(_ records: [Record], of experiment: Experiment, links: LinkSchedule, history: RoomHistory)
+    {
         (self.experiment, self.history) = (experiment, history)
         var sent: [Stream: [Int]] = [:]
         var arrivals: [Stream: [Arrival]] = [:]
@@ -64,9 +65,13 @@ struct MessageSamples {
                 add("\(workload.lane.rawValue).sent", at: due, pair)
                 if hasArrived { add("\(workload.lane.rawValue).delivered", at: due, pair) }
                 // A sender also drops once an outage has filled its window; such a message is lost.
-                if drops.contains(stream.message(number)), !history.isInterrupted(pair, at: due) {
-                    add("fast.dropped", at: due, pair)
-                } else if workload.lane == .fast {
+                let isDropped: Bool =
+                    drops.contains(stream.message(number)) && !history.isInterrupted(pair, at: due)
+                if isDropped { add("fast.dropped", at: due, pair) }
+                // Only a link that could have carried the message is not to blame for the drop.
+                let isExcused: Bool =
+                    isDropped && [pair, pair.reversed].allSatisfy { links.onlyDelays($0, at: due) }
+                if workload.lane == .fast, !isExcused {
                     add("fast.loss", hasArrived ? 0 : 100, at: due, pair)
                 }
             }

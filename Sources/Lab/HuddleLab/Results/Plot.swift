@@ -56,7 +56,7 @@ struct Plot {
     }
 
     static let (left, right): (Double, Double) = (70, 700)
-    static let colorCount: Int = 8
+    static let (colorCount, dashCount): (Int, Int) = (8, 4)
     private static let (top, bottom): (Double, Double) = (24, 240)
 
     let title: String
@@ -67,6 +67,8 @@ struct Plot {
     var faults: [RoomHistory.Interval] = []
     /// For each series, the outline of an area that is shaded behind it.
     var areas: [[Point]] = []
+    /// The color and dash pattern of each series; by default, each has the next color.
+    var styles: [(color: Int, dash: Int)] = []
 
     var html: String {
         let points: [Point] = series.flatMap(\.points)
@@ -97,10 +99,22 @@ struct Plot {
             body +=
                 "<path class=\"area c\(index % Self.colorCount)\" d=\"\(path(outline, x, y))Z\"/>"
         }
+        let classes: [String] = styles.map { "c\($0.color) d\($0.dash)" }
         for (index, (_, points)) in series.enumerated() {
-            body += "<path class=\"line c\(index % Self.colorCount)\" d=\"\(path(points, x, y))\"/>"
+            body +=
+                "<path class=\"line \(Self.style(index, classes))\" d=\"\(path(points, x, y))\"/>"
         }
-        return Self.figure(title, body, height: Self.bottom + 42, legend: series.map(\.name))
+        return Self.figure(
+            title,
+            body,
+            height: Self.bottom + 42,
+            legend: series.map(\.name),
+            classes: classes
+        )
+    }
+
+    private static func style(_ index: Int, _ classes: [String]) -> String {
+        index < classes.count ? classes[index] : "c\(index % colorCount)"
     }
 
     /// Leaves a gap at each NaN; a lone point shows as a dot.
@@ -145,10 +159,15 @@ struct Plot {
         return body + text(label, (left + right) / 2, bottom + 35)
     }
 
-    static func figure(_ title: String, _ body: String, height: Double, legend: [String]) -> String
-    {
+    static func figure(
+        _ title: String,
+        _ body: String,
+        height: Double,
+        legend: [String],
+        classes: [String] = []
+    ) -> String {
         let keys: [String] = legend.enumerated().map {
-            "<span><i class=\"c\($0 % colorCount)\"></i>\($1.escaped)</span>"
+            "<span><svg viewBox=\"0 0 34 8\"><path class=\"line \(style($0, classes))\" d=\"M1 4H33\"/></svg>\($1.escaped)</span>"
         }
         return
             "<figure><figcaption>\(title.escaped)</figcaption><svg role=\"img\" aria-label=\"\(title.escaped)\" "

@@ -2,11 +2,6 @@ import HuddleConsole
 
 /// The self-contained `report.html`, which needs no script and no network.
 struct Report {
-    private static let heatMaps: [String] =
-        RunPlots.latencies.flatMap { ["\($0.key).p99", "\($0.key).p999"] } + [
-            "fast.loss", "bulk.goodput", "failover.time.max",
-        ]
-
     private let result: ExperimentResult
 
     init(_ result: ExperimentResult) { self.result = result }
@@ -25,64 +20,16 @@ struct Report {
             <h1>\(summary.name.escaped) \(Self.badge(summary.verdict))</h1>
             <p>\(result.experiment.nodeCount) nodes, \(significant(result.experiment.duration)) s per run. \(source)</p>
             <pre>\(summary.replay.escaped)</pre>
-            \(result.runs.count > 1 ? comparison : "")\(result.runs.map(section).joined())</body></html>
+            \(result.runs.count > 1 ? StudyReport(result).html : "")\(result.runs.map(section).joined())</body></html>
 
             """
-    }
-
-    private var comparison: String {
-        let distributions: [String] = RunPlots.latencies.map { metric, title in
-            // The plot has one color for each run.
-            let series: [(name: String, points: [Plot.Point])] = result.runs.prefix(Plot.colorCount)
-                .map {
-                    (
-                        $0.result.label,
-                        RunPlots(run: $0, experiment: result.experiment).distribution(of: metric)
-                    )
-                }
-            let subset: String =
-                result.runs.count > series.count ? ", first \(series.count) runs" : ""
-            return Plot(title: title + subset, yLabel: "Samples at or below (%)", series: series)
-                .html
-        }
-        let custom: [String] = Set(result.summary.runs.flatMap(\.metrics.keys)).filter {
-            $0.hasPrefix("program.") && $0.hasSuffix(".p99")
-        }.sorted()
-        return
-            "<h2>Matrix</h2>\n<div class=\"maps\">\((Self.heatMaps + custom).map(heatMap).joined())</div>\n"
-            + distributions.joined() + "<h2>Runs</h2>\n"
-    }
-
-    /// Shows one metric for all runs, with the last parameter as columns.
-    private func heatMap(of key: String) -> String {
-        let runs: [RunResult] = result.summary.runs
-        guard let highest = runs.compactMap({ $0.metrics[key] }).max() else { return "" }
-        let width: Int = runs.prefix { $0.parameters.dropLast() == runs[0].parameters.dropLast() }
-            .count
-        func label(_ parameters: ArraySlice<Parameter>) -> String {
-            "<th>\(parameters.map { "\($0.key) \($0.value)".escaped }.joined(separator: ", "))</th>"
-        }
-        let rows: [String] = stride(from: 0, to: runs.count, by: width).map { start in
-            let cells: [String] = runs[start...].prefix(width).map { run in
-                let shade: String = decimals(
-                    highest > 0 ? 0.55 * (run.metrics[key] ?? 0) / highest : 0,
-                    2
-                )
-                return
-                    "<td style=\"background:rgba(40,130,220,\(shade))\">\(Metric.text(run.metrics[key], of: key))"
-                    + "\(run.verdict == .passed ? "" : " ✕")</td>"
-            }
-            return "<tr>\(label(runs[start].parameters.dropLast()))\(cells.joined())</tr>"
-        }
-        let heading: String = runs.prefix(width).map { label($0.parameters.suffix(1)) }.joined()
-        return
-            "<table class=\"map\"><caption>\(key)</caption><tr><th></th>\(heading)</tr>\(rows.joined())</table>\n"
     }
 
     private func section(_ run: Run) -> String {
         let outcome: RunResult = run.result
         let body: String =
-            outcome.problems.map { "<p class=\"invalid\">\($0.escaped)</p>" }.joined()
+            (outcome.problems + (outcome.warnings ?? []).map { "Warning: \($0)" })
+            .map { "<p class=\"invalid\">\($0.escaped)</p>" }.joined()
             + Self.table(
                 "Expectations",
                 ["Result", "Expectation", "Observed", "Evidence"],
@@ -93,6 +40,7 @@ struct Report {
             + outcome.expectations.compactMap(\.output).map {
                 "<pre>\($0.map(\.escaped).joined(separator: "\n"))</pre>\n"
             }.joined()
+            + HistoryPlot(run: run, experiment: result.experiment).html
             + RunPlots(run: run, experiment: result.experiment).html + Self.faults(outcome)
             + Self.table(
                 "Metrics",
@@ -113,18 +61,19 @@ struct Report {
                 "\(decimals($0.realizedLossPercent, 2)) %",
                 "\(decimals($0.requestedDelayMilliseconds, 1)) ms",
                 "\(decimals($0.realizedDelayMilliseconds, 1)) ms", "\($0.queueDrops)",
+                "\($0.outcomes?.blocked ?? 0)",
             ]
         }
         let heading: [String] = [
             "Links", "Packets", "Requested loss", "Realized loss", "Requested delay",
-            "Realized delay", "Queue drops",
+            "Realized delay", "Queue drops", "Blocked",
         ]
         return table("Requested and realized faults", heading, rows)
-            + "<p class=\"legend\">± is the 95 % interval. Realized delay includes queueing. "
+            + "<p class=\"legend\">± is the 95 % interval. Realized delay is measured, and includes queueing. "
             + "Partitions blocked \(run.blockedPackets) packets.</p>\n"
     }
 
-    private static func table(_ title: String, _ heading: [String], _ rows: [[String]]) -> String {
+    static func table(_ title: String, _ heading: [String], _ rows: [[String]]) -> String {
         guard !rows.isEmpty else { return "" }
         let body: [String] = rows.map {
             "<tr>\($0.map { "<td>\($0.escaped)</td>" }.joined())</tr>\n"
@@ -152,10 +101,11 @@ struct Report {
         figure{margin:1.6em 0}svg{width:100%}text{fill:var(--ink);font-size:11.5px}
         summary{cursor:pointer;padding:.3em 0}.legend{font-size:.85em;margin:0}
         .legend span{display:inline-block;margin-right:1em}
-        .legend i{display:inline-block;width:1.2em;height:.5em;margin-right:.4em;background:var(--c)}
         .grid{stroke:var(--rule)}.fault{fill:#e8590c;opacity:.16}.bar{fill:var(--c)}
         .area{fill:var(--c);opacity:.18}
         .line{fill:none;stroke:var(--c);stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
+        .d1{stroke-dasharray:7 5}.d2{stroke-dasharray:.1 5}.d3{stroke-dasharray:12 5 .1 5}
+        .legend svg{width:2.6em;height:.6em;margin-right:.4em}
         .c0{--c:#1f83c9}.c1{--c:#e69f00}.c2{--c:#009e73}.c3{--c:#cc79a7}
         .c4{--c:#d55e00}.c5{--c:#6fc3f0}.c6{--c:#8b8b8b}.c7{--c:#8f6be0}
         """

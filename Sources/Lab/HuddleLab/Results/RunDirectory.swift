@@ -8,8 +8,38 @@ package struct RunDirectory: Sendable {
 
     package init(_ path: String) { self.path = path }
 
-    /// Creates the folder, so that a bad path fails before the experiment runs.
+    /// Creates a folder that only this user can read.
+    static func temporary() throws(Failure) -> RunDirectory {
+        let parent: String? = environment("TMPDIR").flatMap { $0.hasPrefix("/") ? $0 : nil }
+        return RunDirectory(try makeTemporaryDirectory(in: parent ?? "/tmp", prefix: "huddle-run-"))
+    }
+
+    /// Creates the folder and deletes earlier results, so that a run that breaks off leaves no verdict.
     package func prepare() throws(Failure) {
+        try create()
+        let names: [String] = [
+            "result.json", "junit.xml", "report.html", "samples.csv", "summary.csv",
+            "events.ndjson",
+            "history.ndjson", "check.txt",
+        ]
+        for name in names { try delete(name) }
+    }
+
+    /// Deletes a file of the folder, if it exists.
+    func delete(_ name: String) throws(Failure) {
+        guard FileManager.default.fileExists(atPath: "\(path)/\(name)") else { return }
+        do {
+            try FileManager.default.removeItem(atPath: "\(path)/\(name)")
+        } catch {
+            throw Failure("file", "cannot replace \(path)/\(name): \(error.localizedDescription)")
+        }
+    }
+
+    /// Deletes a temporary folder with its contents.
+    func remove() { try? FileManager.default.removeItem(atPath: path) }
+
+    /// Creates the folder, so that a bad path fails before the experiment runs.
+    func create() throws(Failure) {
         try? FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         if let reason = whyNotWritable(path) {
             throw Failure("file", "cannot write to \(path): \(reason)", exit: ExitCode.usage)
@@ -19,7 +49,8 @@ package struct RunDirectory: Sendable {
     /// Writes `result.json` last, so that it stands for a complete folder.
     package func write(_ result: ExperimentResult) throws(Failure) {
         try? FileManager.default.removeItem(atPath: "\(path)/result.json")
-        try write(Self.samples(result), to: "samples.csv")
+        try write(CSV.samples(result), to: "samples.csv")
+        if result.runs.count > 1 { try write(CSV.summary(result), to: "summary.csv") }
         try write(Self.events(result), to: "events.ndjson")
         try write(Self.junit(result.summary), to: "junit.xml")
         try write(Report(result).html, to: "report.html")
@@ -27,8 +58,12 @@ package struct RunDirectory: Sendable {
     }
 
     package func write(_ text: String, to name: String) throws(Failure) {
+        try write(Data(text.utf8), to: name)
+    }
+
+    func write(_ data: Data, to name: String) throws(Failure) {
         do {
-            try Data(text.utf8).write(to: URL(filePath: "\(path)/\(name)"), options: .atomic)
+            try data.write(to: URL(filePath: "\(path)/\(name)"), options: .atomic)
         } catch {
             throw Failure("file", "cannot write \(path)/\(name): \(error.localizedDescription)")
         }
@@ -62,34 +97,6 @@ package struct RunDirectory: Sendable {
                 safe += "\\u" + ("000" + String(scalar.value, radix: 16)).suffix(4)
             }
         }
-    }
-
-    private static func samples(_ result: ExperimentResult) -> String {
-        let names: [String] = result.experiment.nodes.all.map(cell)
-        var text: String = "t_s,run,seed,from,to,metric,value\r\n"
-        for run in result.runs {
-            let prefix: String = "\(cell(run.result.label)),\(run.result.seed)"
-            for sample in run.samples {
-                let ends: String =
-                    "\(sample.from.map { names[$0] } ?? ""),\(sample.to.map { names[$0] } ?? "")"
-                let metric: String = sample.metric + (sample.isUnfinished ? ".unfinished" : "")
-                let value: String =
-                    metric.hasPrefix("program.") ? "\(sample.value)" : decimals(sample.value, 3)
-                text +=
-                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(metric),\(value)\r\n"
-            }
-        }
-        return text
-    }
-
-    /// Quotes text for CSV, and keeps a spreadsheet from evaluating it as a formula.
-    private static func cell(_ text: String) -> String {
-        let isFormula: Bool = text.unicodeScalars.first.map("=+-@".unicodeScalars.contains) ?? false
-        let safe: String = (isFormula ? "'" : "") + text.printable
-        guard safe.unicodeScalars.contains(where: ",;\"".unicodeScalars.contains) else {
-            return safe
-        }
-        return "\"" + safe.unicodeScalars.map { $0 == "\"" ? "\"\"" : String($0) }.joined() + "\""
     }
 
     private static func events(_ result: ExperimentResult) -> String {

@@ -11,7 +11,7 @@ struct RunPlots {
 
     var html: String {
         let distributions: [(name: String, points: [Plot.Point])] = Self.latencies.map {
-            ($0.value, distribution(of: $0.key))
+            ($0.value, Self.distribution(of: $0.key, in: [run], from: experiment.warmup))
         }
         let cumulative: Plot = Plot(
             title: "Latency distribution",
@@ -26,10 +26,11 @@ struct RunPlots {
     }
 
     /// Returns about 100 points of the cumulative distribution.
-    func distribution(of metric: String) -> [Plot.Point] {
-        let values: [Double] = run.samples.filter {
-            $0.metric == metric && $0.time >= experiment.warmup
-        }.map(\.value).sorted()
+    static func distribution(of metric: String, in runs: [Run], from warmup: Double) -> [Plot.Point]
+    {
+        let values: [Double] = runs.flatMap { run in
+            run.samples.filter { $0.metric == metric && $0.time >= warmup }.map(\.value)
+        }.sorted()
         guard !values.isEmpty else { return [] }
         return (Array(stride(from: 0.0, through: 99, by: 1)) + [99.5, 99.9, 100]).map { percent in
             (values[max(Int((Double(values.count) * percent / 100).rounded(.up)) - 1, 0)], percent)

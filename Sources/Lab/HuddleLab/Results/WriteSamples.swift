@@ -61,20 +61,25 @@ struct WriteSamples {
         var acknowledged: [String: Int] = [:]
         var (lost, conflicts, digests): (Set<String>, Set<String>, Set<String>) = ([], [], [])
         var (replicas, keysRead): (Int, Int) = (0, 0)
+        var survivors: [String: Int] = [:]
+        var reverted: Set<String> = []
         for record in records {
-            if case .wrote(_, let number, let key, true) = record.event {
+            switch record.event {
+            case .wrote(_, let number, let key, true):
                 acknowledged[key] = max(number, acknowledged[key] ?? 0)
-            } else if case .state(let numbers, let listed, let digest) = record.event {
-                lost.formUnion(
-                    acknowledged.filter {
-                        numbers[$0.key] ?? -1 < $0.value && !listed.contains($0.key)
-                    }.keys
-                )
+            case .survived(let key, let number): survivors[key] = max(number, survivors[key] ?? -1)
+            case .reverted(let key): reverted.insert(key)
+            case .state(let numbers, let listed, let digest):
+                let missing: [String: Int] = acknowledged.filter { key, number in
+                    max(numbers[key] ?? -1, survivors[key] ?? -1) < number
+                }
+                lost.formUnion(reverted.union(missing.keys).subtracting(listed))
                 conflicts.formUnion(listed)
                 digests.insert(digest)
                 keysRead += acknowledged.count
                 // A node outside the room has no replica.
                 if !digest.isEmpty, !acknowledged.isEmpty { replicas += 1 }
+            default: break
             }
         }
         let totals: [(metric: String, value: Int, weight: Int)] = [

@@ -9,11 +9,16 @@ import MeshWire
 
 /// Drives one node of an experiment, on that node's thread; every backend runs this same code.
 actor Agent {
+    /// The seconds between two looks at the drops, each of which also tests the punctuality of timers.
+    static let tick: Double = 0.1
+
     private let plan: AgentPlan
     private let node: Node
     private nonisolated let loop: EventLoop
     private let output: @Sendable (Record) -> Void
     private let programs: ProgramSet
+    /// `nil` in simulation, where the backend pauses the node and no timer is late.
+    private let pause: PauseDeadline?
     private var links: IncomingLinks
     private var clock: RunClock
     private var addresses: [FaultPeer] = []
@@ -36,10 +41,11 @@ actor Agent {
         node: Node,
         address: SocketAddress,
         programs: ProgramSet = ProgramSet(),
+        pause: PauseDeadline? = nil,
         output: @escaping @Sendable (Record) -> Void
     ) {
         (self.plan, self.node, self.output) = (plan, node, output)
-        (self.programs, links) = (programs, IncomingLinks(plan))
+        (self.programs, self.pause, links) = (programs, pause, IncomingLinks(plan))
         loop = node.loop
         clock = RunClock(loop: node.loop)
         let contact: AgentContact = AgentContact(
@@ -87,14 +93,19 @@ actor Agent {
         switch command {
         case .readClock: emit(.clock(nanoseconds: loop.now.nanoseconds))
         case .connect(let contacts, let ticket): await connect(contacts, ticket: ticket)
+        case .prepare:
+            for (number, program) in plan.programs where program.saysReady {
+                programs.start(number, of: plan, output: output)
+            }
         case .start(let origin):
             clock.origin = Instant(nanoseconds: origin)
+            programs.setOrigin(Instant(nanoseconds: origin))
             tasks.append(Task { await reportLinksEachSecond() })
             tasks.append(Task { await watchDrops() })
             tasks.append(Task { await followLinkSchedule() })
             await startTraffic()
         case .block(let blockages): await block(blockages)
-        case .pause(let seconds): blockThread(for: seconds)
+        case .pause: pause?.wait(stopping: programs)
         case .leave:
             programs.kill()
             await reportDrops()
@@ -119,12 +130,6 @@ actor Agent {
         output(Record(node: plan.index, time: clock.now, event: event))
     }
 
-    private func blockThread(for seconds: Double) {
-        programs.setPaused(true)
-        Thread.sleep(forTimeInterval: seconds)
-        programs.setPaused(false)
-    }
-
     /// Changes the node's fault rules together with `links`, on the thread that both share.
     private func changeLinks(_ body: @Sendable (inout IncomingLinks, inout FaultRules) -> Void) {
         links = node.assumeIsolated { [links] node in
@@ -141,6 +146,7 @@ actor Agent {
             await clock.sleep(until: time)
             guard !Task.isCancelled else { return }
             updateLinks(at: max(time, clock.now))
+            await reportLinks()
         }
     }
 
@@ -206,9 +212,7 @@ actor Agent {
 
     private func run(_ program: Program, number: Int) async {
         await clock.sleep(until: program.start)
-        programs.start(number, of: plan) { [output, clock, index = plan.index] in
-            output(Record(node: index, time: clock.now, event: $0))
-        }
+        programs.start(number, of: plan, output: output)
         await clock.sleep(until: program.end)
         programs.terminate(number)
     }
@@ -229,7 +233,13 @@ actor Agent {
 
     private func watchDrops() async {
         while !Task.isCancelled {
-            await clock.sleep(until: clock.now + 0.1)
+            let due: Instant = loop.now + .seconds(Self.tick)
+            await clock.sleep(until: clock.now + Self.tick)
+            if let pause, case let delay = loop.now - max(due, pause.end), delay > .milliseconds(1),
+                (0..<plan.duration).contains(clock.now - delay.milliseconds / 1000)
+            {
+                emit(.stalled(seconds: delay.milliseconds / 1000))
+            }
             await reportDrops()
         }
     }
@@ -281,9 +291,8 @@ actor Agent {
 
     private func reportLinks() async {
         let entries: [FaultRules.Entry] = await node.withFaults(\.entries)
-        changeLinks { $0.count($1) }
         let dropped: UInt64 = entries.filter(\.rule.isCut).reduce(blocked) { $0 + $1.counters.cut }
-        emit(.links(links.totals, blocked: dropped))
+        emit(.links(links.totals(of: entries), blocked: dropped))
     }
 
     private func reportState() async {
@@ -299,24 +308,5 @@ actor Agent {
                 digest: node.stateDigest?.description ?? ""
             )
         )
-    }
-}
-
-/// The time since the start of a run, on one node's event loop.
-struct RunClock: Sendable {
-    let loop: EventLoop
-    var origin: Instant?
-
-    /// In seconds; negative before the start.
-    var now: Double { origin.map { (loop.now - $0).milliseconds / 1000 } ?? -1 }
-
-    /// Waits on a timer of the loop, which is more punctual than a sleeping task.
-    func sleep(until seconds: Double) async {
-        guard let origin, seconds > now else { return }
-        let (ticks, wake) = AsyncStream<Void>.makeStream()
-        let timer: LoopTimer = loop.makeTimer { wake.finish() }
-        defer { loop.remove(timer) }
-        loop.arm(timer, at: origin + .nanoseconds(Int64((seconds * 1e9).rounded(.up))))
-        for await _ in ticks {}
     }
 }

@@ -4,12 +4,14 @@ import HuddleControl
 /// What one incarnation of a node is told at its start.
 struct AgentPlan: Codable, Sendable {
     /// Changes whenever runners and agents of different builds cannot work together.
-    static let currentVersion: Int = 3
+    static let currentVersion: Int = 4
 
     var version: Int = Self.currentVersion
     let index: Int
     let name: String
     let identitySeed: [UInt8]
+    /// The seed of the run, for its programs.
+    let seed: UInt64
     let faultSeed: UInt64
     let requiresMajority: Bool
     let duration: Double
@@ -21,6 +23,8 @@ struct AgentPlan: Codable, Sendable {
     let capturesPackets: Bool
     /// The programs of this node, by their index in the experiment.
     let programs: [Int: Program]
+    /// Whether a check reads the programs' JSON lines, so that none may be left out.
+    let isHistoryChecked: Bool
     /// The folder in which they run, if the node's machine has it.
     let workingFolder: String
     /// The node's own files, which outlive an incarnation.
@@ -60,6 +64,8 @@ enum AgentCommand: Codable, Sendable {
     case readClock
     /// Enters the room that the ticket opens, or creates it.
     case connect([AgentContact], ticket: [UInt8]?)
+    /// Starts the programs that the run waits for.
+    case prepare
     /// Starts the workloads; `origin` is the start of the run on the agent's clock.
     case start(origin: Int64)
     /// Drops the packets of exactly these senders.
@@ -84,11 +90,20 @@ struct Record: Codable, Sendable {
         /// A partition has dropped a packet on this node.
         case blocked(fault: Int)
         case wrote(workload: Int, number: Int, key: String, isAcknowledged: Bool)
-        /// The totals of this incarnation by sender and conditions, and the packets that partitions dropped.
-        case links([[String: LinkTotals]], blocked: UInt64)
+        /// A later incarnation found this write in a key of an earlier one, and deletes the key.
+        case survived(key: String, number: Int)
+        /// The writer's own replica has gone back to before a write that was acknowledged.
+        case reverted(key: String)
+        /// The totals of this incarnation by sender and phase, and the packets that partitions dropped.
+        case links([[LinkTotals]], blocked: UInt64)
+        /// One of the node's regular timers was this many seconds late.
+        case stalled(seconds: Double)
         case home(path: String)
         case packet(PacketRecord)
         case launched(program: Int)
+        case programReady(Int)
+        /// A program has printed a line of JSON.
+        case printed(String, incarnation: Int)
         /// Whole lines that the node's programs have printed.
         case output(Data)
         case sample(metric: String, value: Double)
@@ -113,23 +128,4 @@ struct PacketRecord: Codable, Sendable {
     let isOutgoing: Bool
     let verdict: String
     let bytes: Data
-}
-
-/// What the fault engine did to the packets of one or more links.
-struct LinkTotals: Codable, Sendable {
-    var packets: UInt64 = 0
-    var lost: UInt64 = 0
-    var overflowed: UInt64 = 0
-    var delivered: UInt64 = 0
-    var delayMilliseconds: Double = 0
-
-    static func + (left: LinkTotals, right: LinkTotals) -> LinkTotals {
-        LinkTotals(
-            packets: left.packets &+ right.packets,
-            lost: left.lost &+ right.lost,
-            overflowed: left.overflowed &+ right.overflowed,
-            delivered: left.delivered &+ right.delivered,
-            delayMilliseconds: left.delayMilliseconds + right.delayMilliseconds
-        )
-    }
 }

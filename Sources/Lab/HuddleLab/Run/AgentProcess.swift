@@ -4,6 +4,7 @@ import Huddle
 package import HuddleConsole
 import HuddleControl
 import HuddleSQLite
+import MeshNet
 import MeshStore
 import MeshWire
 import Synchronization
@@ -15,13 +16,25 @@ package enum AgentProcess {
     /// The folder that this process deletes at its end.
     private static let keptHome: Mutex<String?> = Mutex(nil)
     private static let programs: ProgramSet = ProgramSet()
+    private static let pause: PauseDeadline = PauseDeadline()
 
     /// Runs one node, or keeps its folder, until standard input closes.
     package static func run(isRemote: Bool, version: String) async throws(Failure) {
         Signals.release()
+        ProcessTree.adoptOrphans()
         let (lines, feed) = AsyncStream<Data>.makeStream()
         onThread {
-            forEachLine(of: 0) { feed.yield($0) }
+            forEachLine(of: 0) { line in
+                if line.count < 100,
+                    case .pause(let seconds)? = try? JSONDecoder().decode(
+                        AgentCommand.self,
+                        from: line
+                    )
+                {
+                    pause.extend(by: seconds)
+                }
+                feed.yield(line)
+            }
             end()
         }
         var input: AsyncStream<Data>.Iterator = lines.makeAsyncIterator()
@@ -36,7 +49,7 @@ package enum AgentProcess {
         }
         // This ends the process even if the runner's machine vanishes without closing the connection.
         onThread {
-            Thread.sleep(forTimeInterval: plan.duration + (plan.isHomeKeeper ? 900 : 300))
+            Thread.sleep(forTimeInterval: plan.duration + (plan.isHomeKeeper ? 900 : 400))
             end()
         }
         guard !plan.isHomeKeeper else {
@@ -61,6 +74,7 @@ package enum AgentProcess {
             node: node,
             address: try address(port: node.port, isRemote: isRemote),
             programs: programs,
+            pause: pause,
             output: emit
         )
         while let line = await input.next() {
@@ -77,6 +91,11 @@ package enum AgentProcess {
 
     /// Exits as a crash does, and takes the programs or the kept folder along.
     private static func end() -> Never {
+        // The programs' last records cannot be written if the runner has stopped reading.
+        onThread {
+            Thread.sleep(forTimeInterval: 4)
+            if keptHome.withLock({ $0 == nil }) { _exit(0) }
+        }
         programs.kill()
         keptHome.withLock { path in
             // If the runner was killed, the node may still be writing.

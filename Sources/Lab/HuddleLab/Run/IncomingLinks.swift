@@ -1,26 +1,20 @@
 import MeshFaults
 import MeshWire
 
-/// Keeps the fault rules of a node's incoming links on schedule, and counts their effects for each set of conditions.
+/// Keeps the fault rules of a node's incoming links on schedule, and reads their effects for each phase.
 struct IncomingLinks: Sendable {
     private struct Link {
         let sender: Int
         let rule: Int
-        var text: String
-        /// The rule's counts when they were last added to the totals.
-        var counted: LinkCounters = LinkCounters()
+        /// The phase of each of the rule's periods; the first period is the time before the run.
+        var phases: [Int] = [0]
     }
 
-    /// For each sender, the totals by conditions.
-    private(set) var totals: [[String: LinkTotals]]
     private let phases: [[LinkPhase]]
     private let traces: TraceLibrary
     private var links: [Link] = []
 
-    init(_ plan: AgentPlan) {
-        (phases, traces) = (plan.links, TraceLibrary(plan.traces))
-        totals = plan.links.map { _ in [:] }
-    }
+    init(_ plan: AgentPlan) { (phases, traces) = (plan.links, TraceLibrary(plan.traces)) }
 
     /// The times at which ``update(_:at:origin:)`` is due.
     var changes: [Double] { Set(phases.flatMap { $0.map { max($0.start, 0) } }).sorted() }
@@ -36,39 +30,34 @@ struct IncomingLinks: Sendable {
                     direction: .incoming
                 )
             )
-            links.append(Link(sender: sender, rule: rules.entries.last?.id ?? 0, text: first.text))
+            links.append(Link(sender: sender, rule: rules.entries.last?.id ?? 0))
         }
     }
 
     /// Applies the conditions that hold at a time of the run that began at `origin`.
     mutating func update(_ rules: inout FaultRules, at time: Double, origin: Instant) {
-        count(rules)
         for (index, link) in links.enumerated() {
-            guard let phase = phases[link.sender].last(where: { $0.start <= time }) else {
-                continue
-            }
-            rules.setConditions(conditions(phase, origin: origin), ofRule: link.rule)
-            links[index].text = phase.text
+            guard let phase = phases[link.sender].lastIndex(where: { $0.start <= time }),
+                link.phases.count == 1 || link.phases.last != phase
+            else { continue }
+            rules.setConditions(
+                conditions(phases[link.sender][phase], origin: origin),
+                ofRule: link.rule
+            )
+            links[index].phases.append(phase)
         }
     }
 
-    /// Adds what the rules have done since the last call to ``totals``.
-    mutating func count(_ rules: FaultRules) {
-        for (index, link) in links.enumerated() {
-            guard let counters = rules.entries.first(where: { $0.id == link.rule })?.counters else {
-                continue
+    /// Returns what the rules have done, by sender and phase.
+    func totals(of entries: [FaultRules.Entry]) -> [[LinkTotals]] {
+        var totals: [[LinkTotals]] = phases.map { $0.map { _ in LinkTotals() } }
+        for link in links {
+            let periods: [LinkCounters] = entries.first { $0.id == link.rule }?.periods ?? []
+            for (phase, counters) in zip(link.phases, periods) {
+                totals[link.sender][phase] = totals[link.sender][phase] + LinkTotals(counters)
             }
-            totals[link.sender][link.text] =
-                totals[link.sender][link.text, default: LinkTotals()]
-                + LinkTotals(
-                    packets: counters.submitted - link.counted.submitted,
-                    lost: counters.lost - link.counted.lost,
-                    overflowed: counters.overflowed - link.counted.overflowed,
-                    delivered: counters.delivered - link.counted.delivered,
-                    delayMilliseconds: (counters.delay - link.counted.delay).milliseconds
-                )
-            links[index].counted = counters
         }
+        return totals
     }
 
     /// Until the run begins, a link with a trace has no bottleneck.

@@ -91,7 +91,9 @@ final class ProcessBackend: Backend {
             errors: .descriptor(reports.writing)
         )
         writeLine(plan, to: input.writing)
+        let handle: Handle = Handle(child: child, input: input.writing)
         onThread { [hosts] in
+            defer { handle.isDrained.store(true, ordering: .releasing) }
             var message: String = "no message"
             forEachLine(of: reports.reading) { line in
                 if let record = try? JSONDecoder().decode(Record.self, from: line),
@@ -114,10 +116,12 @@ final class ProcessBackend: Backend {
                 )
             )
         }
-        return Handle(child: child, input: input.writing)
+        return handle
     }
 
     private final class Handle: AgentHandle {
+        /// Whether all the agent's records have been passed on.
+        let isDrained: Atomic<Bool> = Atomic(false)
         private let child: ChildProcess
         /// `nil` once it is closed.
         private let input: Mutex<Int32?>
@@ -141,6 +145,9 @@ final class ProcessBackend: Backend {
             let deadline: Instant = SystemClock.now() + .seconds(5)
             while child.reap() == nil {
                 if SystemClock.now() > deadline { child.signal(SIGKILL) }
+                try? await Task.sleep(for: .milliseconds(2))
+            }
+            while !isDrained.load(ordering: .acquiring), SystemClock.now() < deadline {
                 try? await Task.sleep(for: .milliseconds(2))
             }
         }

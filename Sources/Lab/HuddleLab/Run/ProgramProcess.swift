@@ -7,106 +7,203 @@ import MeshWire
 import Synchronization
 
 /// One running program of an experiment, with all the processes of its group.
+///
+/// The agent adopts orphans, so it learns the exit status of a process that outlives its parent.
 final class ProgramProcess: Sendable {
     private struct State {
-        /// When the program is killed, once it has been asked to end.
-        var deadline: Instant?
-        var isKilled: Bool = false
-        /// From then on, its process ID may belong to another.
+        var output: ProgramOutput
+        /// When the group is killed, and why that is a failure.
+        var deadline: (time: Instant, reason: String)?
+        var pausedSince: Instant?
+        var isTerminated: Bool = false
+        /// Whether the process that the lab started has ended.
         var hasExited: Bool = false
-        var isReported: Bool = false
+        var hasFailed: Bool = false
+        /// Whether the outcome is reported; from then on, the group's ID may belong to another.
+        var isOver: Bool = false
     }
 
-    /// The time between SIGTERM and SIGKILL.
-    private static let grace: Duration = .seconds(2)
+    /// How long helper processes may outlive a program that ends by itself.
+    private static let settlingTime: Duration = .milliseconds(500)
 
     private let child: ChildProcess
-    private let state: Mutex<State> = Mutex(State())
+    private let number: Int
+    private let grace: Double
+    private let mustSayReady: Bool
+    private let emit: @Sendable (Record.Event) -> Void
+    private let state: Mutex<State>
 
     /// Whether it has ended, and all its output and its outcome are reported.
-    var isFinished: Bool { state.withLock(\.isReported) }
+    var isFinished: Bool { state.withLock(\.isOver) }
 
     init(
         _ program: Program,
         number: Int,
-        in folder: String,
+        of plan: AgentPlan,
         environment: [String],
         emit: @escaping @Sendable (Record.Event) -> Void
     ) throws(Failure) {
         let (output, errors, lifeline) = try (makePipe(), makePipe(), makePipe())
-        defer { for end in [output.writing, errors.writing, lifeline.reading] { close(end) } }
-        // The command's words are the shell's arguments, so it never interprets them.
-        child = try ChildProcess.start(
-            ["-c", #"cd -- "$1" 2>/dev/null; shift; exec "$@""#, "huddle", folder]
-                + program.command,
-            program: "/bin/sh",
-            environment: environment,
-            output: .descriptor(output.writing),
-            errors: .descriptor(errors.writing)
-        )
-        // This one kills the group when the pipe closes, even if the agent itself was killed.
-        let watchdog: ChildProcess = try ChildProcess.start(
-            ["-c", #"read -r _; kill -s KILL -- "-$0""#, "\(child.id)"],
-            program: "/bin/sh",
-            environment: [],
-            input: lifeline.reading,
-            output: .nothing,
-            errors: .nothing
+        let watchdog: ChildProcess
+        // The ends must be closed before the first poll, which takes an open pipe for a stray process.
+        do {
+            defer { for end in [output.writing, errors.writing, lifeline.reading] { close(end) } }
+            child = try ChildProcess.start(
+                command: program.command,
+                in: plan.workingFolder,
+                environment: environment,
+                output: .descriptor(output.writing),
+                errors: .descriptor(errors.writing)
+            )
+            // This one kills the group when the pipe closes, even if the agent itself was killed.
+            watchdog = try ChildProcess.start(
+                ["-c", #"read -r _; kill -s KILL -- "-$0""#, "\(child.id)"],
+                program: "/bin/sh",
+                environment: [],
+                input: lifeline.reading,
+                output: .nothing,
+                errors: .nothing
+            )
+        }
+        (self.number, self.emit, grace) = (number, emit, program.grace)
+        mustSayReady = program.saysReady && plan.incarnation == 0
+        state = Mutex(
+            State(
+                output: ProgramOutput(
+                    [output.reading, errors.reading],
+                    program: number,
+                    of: plan,
+                    emit: emit
+                )
+            )
         )
         emit(.launched(program: number))
         onThread { [self] in
-            var reader: ProgramOutput = ProgramOutput([output.reading, errors.reading], emit: emit)
-            let status: Int32 = wait(reading: &reader)
+            while let descriptors = state.withLock({ poll(&$0) }) {
+                _ = waitReadable(descriptors, within: .milliseconds(20))
+            }
             watchdog.signal(SIGKILL)
-            reader.finish()
-            while watchdog.reap() == nil { usleep(1000) }
-            close(lifeline.writing)
-            if let reason = failure(status) ?? reader.problem {
-                emit(.programFailed(number, reason: reason, lastLines: reader.lastLines))
-            }
-            state.withLock { $0.isReported = true }
+            while watchdog.reap() == nil || !child.reapGroup().isEmpty { usleep(1000) }
+            for end in [output.reading, errors.reading, lifeline.writing] { close(end) }
         }
     }
 
-    func setPaused(_ isPaused: Bool) { signal(isPaused ? SIGSTOP : SIGCONT) { _ in } }
-
-    /// Asks the program to end, and kills it if it does not.
-    func terminate() {
-        signal(SIGTERM) { $0.deadline = $0.deadline ?? SystemClock.now() + Self.grace }
-    }
-
-    func kill() { signal(SIGKILL) { $0.isKilled = true } }
-
-    private func signal(_ number: Int32, _ note: (inout State) -> Void) {
+    /// A pause does not use up the time that the program has to end.
+    func setPaused(_ isPaused: Bool) {
         state.withLock { state in
-            guard !state.hasExited else { return }
-            note(&state)
-            child.signalGroup(number)
-        }
-    }
-
-    /// Reads the output until the program exits, kills what it leaves behind, and returns its status.
-    private func wait(reading reader: inout ProgramOutput) -> Int32 {
-        while true {
-            reader.read(within: .milliseconds(20))
-            if state.withLock(\.deadline) ?? .distantFuture < SystemClock.now() { kill() }
-            let status: Int32? = state.withLock { state in
-                guard let status = child.reap() else { return nil }
-                state.hasExited = true
-                child.signalGroup(SIGKILL)
-                return status
+            guard !state.isOver else { return }
+            child.signalGroup(isPaused ? SIGSTOP : SIGCONT)
+            if let since = state.pausedSince.take() {
+                state.deadline?.time += SystemClock.now() - since
             }
-            if let status { return status }
+            if isPaused { state.pausedSince = SystemClock.now() }
         }
     }
 
-    /// An end that the lab has caused is no failure.
-    private func failure(_ status: Int32) -> String? {
-        let isExpected: Bool = state.withLock {
-            $0.isKilled && status == Signals.exitCode(SIGKILL)
-                || $0.deadline != nil && status == Signals.exitCode(SIGTERM)
+    /// Asks the program to end; it fails if it has not done so within its grace time.
+    func terminate() {
+        state.withLock { state in
+            guard !state.isOver, !state.hasExited, !state.isTerminated else { return }
+            state.isTerminated = true
+            state.deadline = (
+                SystemClock.now() + .seconds(grace),
+                "it was killed, because it had not ended \(significant(grace)) s after SIGTERM; 'grace' gives it more time"
+            )
+            child.signalGroup(SIGTERM)
         }
-        guard status != 0, !isExpected else { return nil }
-        return "exit status \(status)" + (status > 128 ? " (signal \(status - 128))" : "")
     }
+
+    /// Kills the program with its node, after reporting all that it has done until now.
+    func kill() {
+        state.withLock { state in
+            guard !state.isOver else { return }
+            child.signalGroup(SIGSTOP)
+            guard poll(&state) != nil else { return }
+            if state.hasExited, !state.isTerminated, let reason = state.deadline?.reason {
+                fail(reason, &state)
+            }
+            abort(&state)
+        }
+    }
+
+    /// Takes the output and the exit statuses that have arrived; returns what to wait for, unless it is over.
+    private func poll(_ state: inout State) -> [Int32]? {
+        guard !state.isOver else { return nil }
+        let (ended, isEmpty) = child.reapGroup()
+        if isEmpty { state.output.finish(isInterrupted: false) } else { state.output.read() }
+        if let problem = state.output.problem { fail(problem, &state) }
+        for (id, status) in ended { noteExit(status, isMain: id == child.id, &state) }
+        if isEmpty {
+            if !state.output.openDescriptors.isEmpty {
+                fail("it left a process running outside its process group", &state)
+            } else if mustSayReady, !state.output.isReady {
+                fail(#"it ended without printing {"ready": true}"#, &state)
+            }
+            state.isOver = true
+        } else if let (time, reason) = state.deadline, state.pausedSince == nil,
+            time < SystemClock.now()
+        {
+            fail(reason, &state)
+            abort(&state)
+        }
+        return state.isOver ? nil : state.output.openDescriptors
+    }
+
+    private func noteExit(_ status: Int32, isMain: Bool, _ state: inout State) {
+        // A program may end its own helpers with these signals.
+        let signals: [Int32] = isMain ? (state.isTerminated ? [SIGTERM] : []) : [SIGTERM, SIGPIPE]
+        if status != 0, !signals.map(Signals.exitCode).contains(status) {
+            fail(ChildProcess.describe(status) + (isMain ? "" : " of a background process"), &state)
+        }
+        guard isMain else { return }
+        state.hasExited = true
+        state.deadline =
+            state.deadline ?? (
+                SystemClock.now() + Self.settlingTime,
+                "it left work running in the background; end a script with 'wait', or use 'exec'"
+            )
+    }
+
+    private func abort(_ state: inout State) {
+        state.output.finish(isInterrupted: true)
+        if let problem = state.output.problem { fail(problem, &state) }
+        child.signalGroup(SIGKILL)
+        state.isOver = true
+    }
+
+    /// Reports the first failure at once, so that it counts whatever happens to the node later.
+    private func fail(_ reason: String, _ state: inout State) {
+        guard !exchange(&state.hasFailed, with: true) else { return }
+        emit(.programFailed(number, reason: reason, lastLines: state.output.lastLines))
+    }
+}
+
+extension ChildProcess {
+    /// Starts a user's command in a folder, or in the current one if this machine lacks it.
+    static func start(
+        command: [String],
+        in folder: String,
+        environment: [String],
+        output: Stream,
+        errors: Stream
+    ) throws(Failure) -> ChildProcess {
+        // The command's words are the shell's arguments, so it never interprets them.
+        try start(
+            ["-c", #"cd -- "$1" 2>/dev/null; shift; exec "$@""#, "huddle", folder] + command,
+            program: "/bin/sh",
+            environment: environment,
+            output: output,
+            errors: errors
+        )
+    }
+
+    static func describe(_ status: Int32) -> String {
+        "exit status \(status)" + (status > 128 ? " (signal \(status - 128))" : "")
+    }
+}
+
+/// Returns this process's environment, with some variables added or replaced.
+func childEnvironment(setting own: [String: String]) -> [String] {
+    wholeEnvironment().filter { own[String($0.prefix { $0 != "=" })] == nil }
+        + own.map { "\($0)=\($1)" }
 }

@@ -12,6 +12,8 @@ final class Recorder: Sendable {
         /// The last reading of the agent's clock, and its time of arrival.
         var clock: (remote: Int64, local: Instant)?
         var hasJoined: Bool = false
+        /// The programs that are ready or have failed.
+        var settledPrograms: Set<Int> = []
         var leader: Int?
         var hasReported: Bool = false
         var failure: String?
@@ -58,7 +60,11 @@ final class Recorder: Sendable {
                 }
                 state.linkReports[[node, incarnation]] = state.records.count
             case .home, .packet, .output: return
-            case .dropped, .blocked, .launched, .sample, .programFailed, .began, .ended: break
+            case .programReady(let number), .programFailed(let number, _, _):
+                state.nodes[node].settledPrograms.insert(number)
+            case .dropped, .blocked, .survived, .reverted, .stalled, .launched, .printed, .sample,
+                .began, .ended:
+                break
             }
             state.records.append(record)
         }

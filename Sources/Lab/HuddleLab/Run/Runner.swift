@@ -23,7 +23,7 @@ struct Runner {
 
     init(
         _ experiment: Experiment,
-        cell: Experiment.Cell,
+        links: LinkSchedule,
         seed: UInt64,
         backend: any Backend,
         files: RunFiles?,
@@ -32,7 +32,7 @@ struct Runner {
         (self.experiment, self.backend, self.progress) = (experiment, backend, progress)
         let all: Range<Int> = experiment.nodes.all.indices
         recorder = Recorder(nodeCount: all.count)
-        (self.files, longestDelay) = (files, cell.links.longestDelay)
+        (self.files, longestDelay) = (files, links.longestDelay)
         (agents, offsets) = (all.map { _ in nil }, all.map { _ in 0 })
         plans = all.map { node in
             var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(node))
@@ -40,11 +40,12 @@ struct Runner {
                 index: node,
                 name: experiment.nodes.all[node],
                 identitySeed: backend.identitySeed(of: node),
+                seed: seed,
                 faultSeed: random.next(),
                 requiresMajority: experiment.requiresMajority,
                 duration: experiment.duration,
                 workloads: experiment.workloads,
-                links: all.map { cell.links.phases[NodePair(from: $0, to: node)] ?? [] },
+                links: all.map { links.phases[NodePair(from: $0, to: node)] ?? [] },
                 traces: experiment.traces.files,
                 isDurable: experiment.isDurable,
                 capturesPackets: files?.capturesPackets == true,
@@ -53,6 +54,7 @@ struct Runner {
                         $0.1.nodes.contains(node)
                     }
                 ),
+                isHistoryChecked: experiment.check != nil,
                 workingFolder: experiment.folder
             )
         }
@@ -90,10 +92,22 @@ struct Runner {
         ) {
             $0.nodes.allSatisfy(\.hasJoined)
         }
+        try await preparePrograms()
         let begin: Instant = backend.now + .milliseconds(200)
         origin = begin
         beginCapture(at: begin)
         for node in agents.indices { await start(node) }
+    }
+
+    /// Starts the programs that say when they are ready, and waits for that.
+    private func preparePrograms() async throws(Failure) {
+        let awaited: [[Int]] = plans.map { Array($0.programs.filter(\.value.saysReady).keys) }
+        for (agent, programs) in zip(agents, awaited) where !programs.isEmpty {
+            await agent?.send(.prepare)
+        }
+        try await wait(for: #"the programs to print {"ready": true}"#, within: .seconds(60)) {
+            zip($0.nodes, awaited).allSatisfy { $0.settledPrograms.isSuperset(of: $1) }
+        }
     }
 
     private func beginCapture(at time: Instant) {
@@ -235,7 +249,8 @@ struct Runner {
 
     /// Waits up to a minute for traffic in flight, and collects the final state.
     private func finish() async throws(Failure) {
-        let quiet: Double = 1.5 + longestDelay.milliseconds * 6 / 1000
+        let quiet: Double =
+            1.5 + (experiment.workloads.isEmpty ? 0 : longestDelay.milliseconds * 6 / 1000)
         var activity: Int = -1
         while activity != recorder.state.withLock({ $0.activity }),
             elapsed < experiment.duration + 60
@@ -246,7 +261,8 @@ struct Runner {
         for (agent, status) in zip(agents, recorder.nodes) where !status.isDown {
             await agent?.send(.report)
         }
-        try await wait(for: "the final reports", within: .seconds(30)) {
+        let grace: Double = experiment.programs.map(\.grace).max() ?? 0
+        try await wait(for: "the final reports", within: .seconds(30 + grace)) {
             $0.nodes.allSatisfy { $0.isDown || $0.hasReported }
         }
     }
@@ -280,7 +296,7 @@ struct Runner {
     }
 
     private func checkHealth() throws(Failure) {
-        try Signals.check()
+        try checkInterruption()
         progress(min(max(elapsed, 0), experiment.duration))
         for (plan, status) in zip(plans, recorder.nodes) {
             if let failure = status.failure {

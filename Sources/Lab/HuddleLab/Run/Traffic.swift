@@ -15,6 +15,7 @@ actor Traffic {
     private let output: @Sendable (Record) -> Void
     private nonisolated var loop: EventLoop { clock.loop }
     private var tasks: [Task<Void, Never>] = []
+    private var writers: [Int: KeyWriter] = [:]
     private var isStopped: Bool = false
 
     nonisolated var unownedExecutor: UnownedSerialExecutor {
@@ -36,7 +37,7 @@ actor Traffic {
         for (index, workload) in plan.workloads.enumerated() {
             let isSender: Bool = workload.senders.contains(plan.index)
             if workload.kind == .state {
-                if isSender { tasks.append(Task { await generate(index, to: nil) }) }
+                if isSender { tasks.append(Task { await generateWrites(index) }) }
                 continue
             }
             tasks.append(Task { await receive(index, on: "lab.\(index)") })
@@ -60,21 +61,19 @@ actor Traffic {
         NumberedPayload.make(number: number, size: workload.size(of: number))
     }
 
-    private func generate(_ index: Int, to receiver: Int?) async {
+    /// The time before which nothing is due; a restarted node skips what it has missed.
+    private var resumption: Double { plan.incarnation == 0 ? 0 : clock.now }
+
+    private func generate(_ index: Int, to receiver: Int) async {
         let workload: Workload = plan.workloads[index]
-        // A restarted node skips what was due before.
-        let begin: Double = plan.incarnation == 0 ? 0 : clock.now
+        let begin: Double = resumption
         guard let count = workload.count else {
-            if let receiver, workload.start >= begin { await fillLink(index, to: receiver) }
+            if workload.start >= begin { await fillLink(index, to: receiver) }
             return
         }
         for number in 0..<count where workload.dueTime(of: number) >= begin {
             await clock.sleep(until: workload.dueTime(of: number))
             guard !isStopped else { return }
-            guard let receiver else {
-                Task { await write(number, of: index) }
-                continue
-            }
             emit(.sent(workload: index, number: number, to: receiver))
             _ = await send(
                 payload(number, of: workload),
@@ -153,13 +152,23 @@ actor Traffic {
         }
     }
 
-    private func write(_ number: Int, of index: Int) async {
+    private func generateWrites(_ index: Int) async {
         let workload: Workload = plan.workloads[index]
-        let key: String = "lab.\(index).\(plan.index).\(number % workload.keyCount)"
-        let revision: Revision? = try? await session.values.set(
-            key,
-            to: payload(number, of: workload)
-        )
-        emit(.wrote(workload: index, number: number, key: key, isAcknowledged: revision != nil))
+        writers[index] = KeyWriter(session.values, workload: index, of: plan)
+        let begin: Double = resumption
+        for number in 0..<(workload.count ?? 0) where workload.dueTime(of: number) >= begin {
+            await clock.sleep(until: workload.dueTime(of: number))
+            guard !isStopped, let writer = writers[index] else { return }
+            let key: String = writer.key(for: number)
+            if await writer.isReverted(key) { emit(.reverted(key: key)) }
+            Task {
+                await writers[index]?.write(
+                    payload(number, of: workload),
+                    number: number,
+                    workload: index,
+                    emit: emit
+                )
+            }
+        }
     }
 }

@@ -1,0 +1,64 @@
+"""Measures how soon `huddle lab hunt` finds planted bugs, and that it finds none once they are fixed."""
+
+import json
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+FOLDERS = {"counter": "Sources/Examples/Counter", "lock": "Tests/CommandTests/Hunts",
+           "reader": "Tests/CommandTests/Hunts"}
+TRIES, SECONDS, FAULTS, RUNS = 5, 300, 3, 40
+
+
+def hunt(huddle: str, file: Path, *options: str) -> tuple[Any, float]:
+    """Returns the summary of a hunt, and the seconds that it took."""
+    start = time.monotonic()
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Clients/python"),
+                   "PYTHONPYCACHEPREFIX": str(file.parent / "cache")}
+    done = subprocess.run([huddle, "lab", "hunt", file.name, "--allow-programs", "--json", *options],
+                          cwd=file.parent, env=environment, capture_output=True, text=True)
+    if done.returncode not in (0, 3):
+        sys.exit(done.stdout + done.stderr)
+    return json.loads(done.stdout), time.monotonic() - start
+
+
+def finds_bug(huddle: str, file: Path) -> bool:
+    times, sizes = [], []
+    for _ in range(TRIES):
+        summary, seconds = hunt(huddle, file, "--for", f"{SECONDS}s")
+        finding = summary.get("finding")
+        if finding and finding["check"]["expectation"].startswith("the check") and seconds <= SECONDS:
+            times.append(seconds)
+            sizes.append(len(finding["faults"]))
+        print(f"  {seconds:.0f} s, {summary['passedRuns']} runs passed; {finding}", flush=True)
+    print(f"{file.stem}: found and shrunk in {len(times)} of {TRIES} tries, median"
+          f" {statistics.median(times or [0]):.0f} s, at most {max(times, default=0):.0f} s; faults {sizes}")
+    return sum(size <= FAULTS for size in sizes) >= TRIES - 1
+
+
+def passes_when_fixed(huddle: str, file: Path) -> bool:
+    file.write_text(file.read_text().replace(f'"{file.stem}.py"]', f'"{file.stem}.py", "--fixed"]'))
+    summary, seconds = hunt(huddle, file, "--runs", str(RUNS))
+    print(f"{file.stem}, corrected: {summary['passedRuns']} runs passed and {summary['invalidRuns']} were"
+          f" invalid, in {seconds:.0f} s; finding: {summary.get('finding')}", flush=True)
+    return bool(summary["passedRuns"] == RUNS)
+
+
+def measure(huddle: str, name: str) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(shutil.copytree(ROOT / FOLDERS[name], f"{folder}/{name}"), f"{name}.json5")
+        return all([finds_bug(huddle, file), passes_when_fixed(huddle, file)])
+
+
+if __name__ == "__main__":
+    if unknown := set(sys.argv[2:]) - set(FOLDERS):
+        sys.exit(f"unknown program {unknown.pop()}; choose from {', '.join(FOLDERS)}")
+    holds = [measure(os.path.abspath(sys.argv[1]), name) for name in sys.argv[2:] or FOLDERS]
+    sys.exit(0 if all(holds) else 1)
