@@ -211,11 +211,34 @@ package struct Hunt {
             )
             defer { for attempt in attempts { attempt.folder.remove() } }
             waiting.removeFirst(attempts.count)
-            guard let failure = attempts.first(where: { $0.failedChecks.contains(finding.check) })
-            else { continue }
-            try finding.adopt(failure)
-            note(finding)
-            return true
+            for attempt in attempts where attempt.failedChecks.contains(finding.check) {
+                guard try await failsAgain(attempt.trial, check: finding.check, &pool) else {
+                    continue
+                }
+                try finding.adopt(attempt)
+                note(finding)
+                return true
+            }
+        }
+        return false
+    }
+
+    /// Whether a failure repeats; a single one may come from a stall of the machine, and not from the schedule.
+    private func failsAgain(
+        _ trial: Trial,
+        check: String,
+        _ pool: inout TrialPool
+    ) async throws(Failure) -> Bool {
+        guard tries > 1 else { return true }
+        let trials: [Trial] = Array(repeating: trial, count: min(pool.width, tries))
+        for _ in stride(from: 0, to: tries, by: trials.count) {
+            let attempts: [TrialPool.Attempt] = try await perform(
+                trials,
+                &pool,
+                status: "repeating a smaller schedule"
+            )
+            for attempt in attempts { attempt.folder.remove() }
+            if attempts.contains(where: { $0.failedChecks.contains(check) }) { return true }
         }
         return false
     }
