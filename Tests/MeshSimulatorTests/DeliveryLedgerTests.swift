@@ -54,6 +54,18 @@ struct DeliveryLedgerTests {
         try ledger.finish()
     }
 
+    @Test("a message for a process that left unheard may wait, but must be reported")
+    func unheardExit() throws {
+        var ledger = DeliveryLedger()
+        ledger.send(1, on: "a", from: sender, to: [reader], isBroadcast: true)
+        #expect(ledger.obstacle(stayersOnly: true) != nil && ledger.messageAwaitingGrace == nil)
+        ledger.noteExit(reader.process)
+        #expect(ledger.obstacle(stayersOnly: true) == nil && ledger.messageAwaitingGrace != nil)
+        #expect(throws: Violation.self) { try ledger.finish() }
+        ledger.fail(1, for: nil, .left)
+        try ledger.finish()
+    }
+
     @Test("a false receipt, and a failure without a cause")
     func reports() throws {
         var ledger = ledger()

@@ -57,6 +57,7 @@ struct RegressionSeedTests {
             ("an incomplete merge brings a view that its branch has forgotten", .engine, 2_778_448),
             ("a joiner gives up after its promise, and votes on another side", .engine, 2_781_131),
             ("five views list a merged member that installs none of them", .engine, 2_783_669),
+            ("a recipient leaves the room, and its sender never hears of it", .engine, 2_783_227),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {

@@ -156,13 +156,20 @@ package struct DeliveryLedger {
 
     /// Describes a message that is neither read nor reported; `stayersOnly` ignores those of leavers.
     package func obstacle(stayersOnly: Bool) -> String? {
-        copies.first { copy in
-            guard !copy.isRead, !copy.isOptional, copy.failure == nil else { return false }
-            guard !stayersOnly else { return hasStayed(copy.sender) && hasStayed(copy.recipient) }
+        firstOutstanding { copy in
+            guard !stayersOnly else {
+                return isBetweenStayers(copy) && !exited.contains(copy.recipient.process)
+            }
             return !crashed.contains(copy.recipient.process)
                 && (copy.isConfirmed || !crashed.contains(copy.sender.process))
         }
-        .map { "\($0.description) is unread and \($0.isConfirmed ? "confirmed" : "unreported")" }
+    }
+
+    /// Describes such a message for a process that has left the room without the others' knowledge.
+    ///
+    /// Its sender cannot tell that from a crash, and reports the failure when the grace period ends.
+    package var messageAwaitingGrace: String? {
+        firstOutstanding { isBetweenStayers($0) && exited.contains($0.recipient.process) }
     }
 
     /// Checks that nothing is missing, and that each failure had a cause.
@@ -170,7 +177,7 @@ package struct DeliveryLedger {
         if let obstacle = obstacle(stayersOnly: false) {
             throw Violation(ReliableOrder.invariant, obstacle)
         }
-        for copy in copies where hasStayed(copy.sender) && hasStayed(copy.recipient) {
+        for copy in copies where isBetweenStayers(copy) {
             let link: Set<NodeID> = [copy.sender.process.nodeID, copy.recipient.process.nodeID]
             guard let failure = copy.failure, failure != .expired, failure != .cancelled,
                 failure != .peerLost || !lostLinks.contains(link),
@@ -178,6 +185,17 @@ package struct DeliveryLedger {
             else { continue }
             throw Violation(Self.failureInvariant, "\(copy.description) failed: \(failure)")
         }
+    }
+
+    private func isBetweenStayers(_ copy: Copy) -> Bool {
+        hasStayed(copy.sender) && hasStayed(copy.recipient)
+    }
+
+    private func firstOutstanding(where isSelected: (Copy) -> Bool) -> String? {
+        copies.first { !$0.isRead && !$0.isOptional && $0.failure == nil && isSelected($0) }
+            .map {
+                "\($0.description) is unread and \($0.isConfirmed ? "confirmed" : "unreported")"
+            }
     }
 
     private func index(_ number: UInt64, _ recipient: ParticipantID) -> Int? {

@@ -194,6 +194,10 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             ?? (clients.sendsLargest ? nil : clients.ledger.obstacle(stayersOnly: true))
     }
 
+    override func awaitingGrace() -> String? {
+        clients.sendsLargest ? nil : clients.ledger.messageAwaitingGrace
+    }
+
     private func unfinishedCall(of process: EngineProcess?) -> String? {
         let calls: [ClientCalls.Call] =
             process?.client?.calls.pending.sorted { $0.key < $1.key }.map(\.value) ?? []
@@ -225,6 +229,10 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         try finishCalls()
         var trial: LinkTrial = LinkTrial(self)
         if options.hasFaults { try trial.perform() }
+        let limit: Instant = world.time + Limits.grace
+        while clients.ledger.messageAwaitingGrace != nil, world.time < limit {
+            try advance(to: world.time + .milliseconds(250))
+        }
         report.figures.reliable = clients.ledger.readCount
         report.figures.fast = clients.fast.deliveredCount
         try clients.ledger.finish()

@@ -174,6 +174,9 @@ package class SimulationRun<Process: MeshProcess> {
     /// What is still missing besides one view and equal states; `nil` if nothing.
     func unfinished() -> String? { nil }
 
+    /// What may outlast the time for healing, because a grace period ends it; `finish()` checks that it does.
+    func awaitingGrace() -> String? { nil }
+
     /// When the last process that was asked to leave the room was out; `nil` while one is leaving.
     var lastLeave: Instant? { .zero }
 
@@ -357,8 +360,11 @@ package class SimulationRun<Process: MeshProcess> {
         var size: Int = core().count
         // After a crash just before the heal, the survivors are not suspended yet.
         var mayAdopt: Bool = !isDecided && weight.lacksQuorum
-        while let obstacle = Convergence().obstacle(core()) ?? unfinished() {
-            guard world.time < healed + Self.healLimit else {
+        let limit: Instant = healed + Self.healLimit
+        while let obstacle = Convergence().obstacle(core()) ?? unfinished()
+            ?? (world.time < limit ? awaitingGrace() : nil)
+        {
+            guard world.time < limit else {
                 throw Violation(Convergence.invariant, "\(obstacle); \(diagnosis)")
             }
             try advance(to: world.time + .milliseconds(20))
