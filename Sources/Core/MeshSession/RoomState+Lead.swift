@@ -89,7 +89,7 @@ extension RoomState {
         let isOrphan =
             session.lifetime == .endsWhenInitiatorLeaves
             && participant.process == session.initiator
-        let isKept: Bool = session.lifetime == .stored && !session.values.entries.isEmpty
+        let isKept: Bool = session.lifetime == .stored && session.values.count > 0
         if isOrphan || session.participants.isEmpty && !isKept {
             end(sessionAt: index, isOrphan ? .initiatorLeft : .everyoneLeft)
         } else if session.lead == id {

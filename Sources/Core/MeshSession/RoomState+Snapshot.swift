@@ -172,7 +172,7 @@ extension RoomSession {
             writer.write(flag: participant.isPresent)
             writer.write(participant.decidedMove)
         }
-        writer.writeCount(values.entries.count)
+        writer.writeCount(values.count)
         for entry in values.entries {
             writer.writeString(entry.key)
             writer.write(entry.value.content)

@@ -97,7 +97,7 @@ extension RoomState {
                 .valueChanged(sessions[index].id, key: edit.key, value: value, by: author)
             )
         }
-        guard table.entries.count <= Limits.valueKeys else {
+        guard table.count <= Limits.valueKeys else {
             throw .full(.keys, limit: Limits.valueKeys)
         }
         let growth: Int = table.byteCount - sessions[index].values.byteCount
@@ -168,7 +168,7 @@ extension RoomState {
             throw .tooLarge(limit: Limits.valueBytes)
         }
         let present = sessions[index].values[key]
-        guard present != nil || sessions[index].values.entries.count < Limits.valueKeys else {
+        guard present != nil || sessions[index].values.count < Limits.valueKeys else {
             throw .full(.keys, limit: Limits.valueKeys)
         }
         let freed = present.map { ValueTable.cost(key, $0.content) } ?? 0

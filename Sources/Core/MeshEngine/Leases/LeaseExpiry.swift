@@ -24,7 +24,7 @@ struct LeaseExpiry: Sendable {
         }
         for session in room.sessions where session.participants.contains(where: { !$0.isPresent }) {
             let owners: Set<ParticipantID> = Set(
-                session.values.entries.lazy.filter(\.value.isEphemeral).map(\.value.author)
+                session.values.ephemeralEntries.map(\.value.author)
             )
             for away in session.participants where !away.isPresent && owners.contains(away.id) {
                 expiries.append(

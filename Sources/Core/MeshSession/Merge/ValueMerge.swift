@@ -239,7 +239,7 @@ struct ValueMerge {
             let growth: Int = next.byteCount - table.byteCount
             let fits: Bool =
                 value.content.map { $0.byteCount <= Limits.valueBytes } ?? true
-                && next.entries.count <= Limits.valueKeys
+                && next.count <= Limits.valueKeys
                 && next.byteCount <= Limits.sessionValueBytes && growth <= room
             if fits || growth <= 0 {
                 table = next
