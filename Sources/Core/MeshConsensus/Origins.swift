@@ -40,6 +40,11 @@ struct Origins: Hashable, Sendable {
         record(of: origin)?.answer(sequence) ?? .unknown
     }
 
+    /// Returns the highest sequence number that has an outcome, or zero.
+    func newestAnswered(of origin: Origin) -> UInt64 {
+        record(of: origin)?.outcomes.last?.sequence ?? 0
+    }
+
     /// Notes an outcome and trims what the command says is answered.
     mutating func note(_ outcome: Outcome, of command: Command) {
         let place = insert(command.origin)

@@ -140,6 +140,10 @@ extension JSON: CustomStringConvertible {
 
     private static func quote(_ value: String, into text: inout String) {
         text += "\""
+        let isPlain: Bool = value.utf8.allSatisfy {
+            (0x20..<0x7f).contains($0) && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\")
+        }
+        guard !isPlain else { return text += value + "\"" }
         for scalar in value.unicodeScalars {
             switch scalar {
             case "\"": text += "\\\""

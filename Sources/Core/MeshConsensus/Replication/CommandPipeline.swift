@@ -27,9 +27,8 @@ struct CommandPipeline: Sendable {
         }
         guard isAdmitting(context) else { return .distantFuture }
         // A command in the log waits for its commit, not for a timer.
-        let hasBacklog: Bool = requests.dueCommands(context).contains {
-            !sequencer.contains(CommandKey($0))
-                && !context.log.replica.isUnconfirmed($0.origin, $0.sequence)
+        let hasBacklog: Bool = requests.dueCommands(for: sequencer, context).contains {
+            !context.log.replica.isUnconfirmed($0.origin, $0.sequence)
         }
         return hasBacklog ? nextTick : requests.readDeadline(after: Timeout.leaderReadRetry)
     }
@@ -104,8 +103,9 @@ struct CommandPipeline: Sendable {
         if let leader = otherLeader(context) { return requests.send(to: leader, &context) }
         guard isAdmitting(context) else { return }
         let floor: UInt64 = requests.floor(context)
-        for command in requests.dueCommands(context) where !sequencer.contains(CommandKey(command))
-        { order(command, floor: min(floor, command.sequence), of: nil, &context) }
+        for command in requests.dueCommands(for: sequencer, context) {
+            order(command, floor: min(floor, command.sequence), of: nil, &context)
+        }
         for nonce in requests.takeDueReads(after: Timeout.leaderReadRetry, now: context.now) {
             admitRead(nonce, of: nil, &context)
         }

@@ -93,9 +93,18 @@ struct RequestTracker: Sendable {
         }
     }
 
-    /// Returns the commands that a leader passes to its own sequencer.
-    func dueCommands(_ context: Context) -> [Command] {
-        window(context).filter { $0.sentAt < context.now }.map(\.command)
+    /// Returns the commands that a leader passes to its own sequencer, which lacks them.
+    func dueCommands(for sequencer: Sequencer, _ context: Context) -> [Command] {
+        let (origin, now): (Origin, Instant) = (Origin(context.me), context.now)
+        var due: [Command] = []
+        for index in window(context).indices where writes[index].sentAt < now {
+            let key: CommandKey = CommandKey(
+                origin: origin,
+                sequence: writes[index].command.sequence
+            )
+            if !sequencer.contains(key) { due.append(writes[index].command) }
+        }
+        return due
     }
 
     /// Returns when a read that is not confirmed is repeated.
@@ -203,7 +212,8 @@ struct RequestTracker: Sendable {
 
     /// Completes a leader's own commands that are applied and, if they ask for that, held by all.
     mutating func completeApplied(heldByAll: UInt64, _ context: inout Context) {
-        for command in writes.map(\.command) {
+        let newest: UInt64 = context.log.replica.origins.newestAnswered(of: Origin(context.me))
+        for command in writes.prefix(while: { $0.command.sequence <= newest }).map(\.command) {
             guard let outcome = context.log.replica.answer(to: CommandKey(command)).outcome,
                 command.level != .all || context.log.replica.index(of: outcome) <= heldByAll
             else { continue }

@@ -8,6 +8,9 @@ struct CommandKey: Hashable, Sendable {
 
 extension CommandKey {
     init(_ command: Command) { self.init(origin: command.origin, sequence: command.sequence) }
+
+    /// Leaves the node's key out, because an incarnation is random and much shorter.
+    func hash(into hasher: inout Hasher) { hasher.combine(origin.incarnation &+ sequence) }
 }
 
 /// Appends each command to a leader's log once and in its origin's order, and answers other members.
@@ -35,8 +38,8 @@ struct Sequencer: Sendable {
         let pace: Pace
     }
 
-    /// The indexes of the commands that are in the log and not applied.
-    private var sequenced: [CommandKey: UInt64] = [:]
+    /// The commands that are in the log and not applied; each followed its origin's `floor` without a gap.
+    private var sequenced: [CommandKey: (index: UInt64, floor: UInt64)] = [:]
     /// The commands that overtook an earlier one of their origin.
     private var held: [CommandKey: Command] = [:]
     /// The confirmations that are in the log and not applied.
@@ -100,13 +103,15 @@ struct Sequencer: Sendable {
             return process == nil ? .pending : .applied
         case .unknown: break
         }
-        if let index = sequenced[key] { return owe(command, to: process, at: index) }
+        if let index = sequenced[key]?.index { return owe(command, to: process, at: index) }
         guard isAdmitting else { return .pending }
         if let status = refusal(of: command, context) { return .refused(status) }
         guard key.sequence >= floor, key.sequence - floor <= ConsensusLimits.pending else {
             return .pending
         }
-        let hasGap: Bool = (floor..<key.sequence).contains {
+        let previous: CommandKey = CommandKey(origin: key.origin, sequence: key.sequence &- 1)
+        let isContiguous: Bool = sequenced[previous].map { $0.floor <= floor } ?? false
+        let hasGap: Bool = ((isContiguous ? key.sequence : floor)..<key.sequence).contains {
             !isKnown(CommandKey(origin: key.origin, sequence: $0), context)
                 && (process != nil || isSubmitted($0))
         }
@@ -117,7 +122,7 @@ struct Sequencer: Sendable {
             }
             return .pending
         }
-        return append(command, of: process, &context)
+        return append(command, floor: floor, of: process, &context)
     }
 
     /// Answers the commands that are committed; `heldByAll` is the last entry that all members hold.
@@ -159,6 +164,7 @@ struct Sequencer: Sendable {
 
     private mutating func append(
         _ command: Command,
+        floor: UInt64,
         of process: ProcessID?,
         _ context: inout Context
     ) -> Decision {
@@ -183,7 +189,7 @@ struct Sequencer: Sendable {
         }
         budget.charge(command, now: now)
         let position: Position = context.log.sequence(.command(command))
-        sequenced[CommandKey(command)] = position.index
+        sequenced[CommandKey(command)] = (position.index, floor)
         assert(sequenced.count <= ConsensusLimits.uncommitted)
         guard let process, command.isAnsweredWhenSequenced else {
             owe(command, to: process, at: position.index)
