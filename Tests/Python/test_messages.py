@@ -1,9 +1,11 @@
 """Messages through the package, and through the bare control socket."""
 
+import json
 import os
 import select
 import socket
 from concurrent.futures import ThreadPoolExecutor
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -73,6 +75,27 @@ def test_processed_means_that_the_program_is_done_with_it(mesh):
             inbox.receive(60)
             raise ZeroDivisionError
         assert sending.result(60).missed == {"bob": "noSubscriber"}
+
+
+@pytest.mark.parametrize("timeout", [0, 0.05])
+def test_a_reader_that_finds_nothing_has_confirmed_all_before(timeout):
+    event = b'{"event":"message","subscription":1,"from":"a","fingerprint":"f","length":1}\nx\n'
+    pool = ThreadPoolExecutor()
+    with TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as server, pool:
+        server.bind(f"{folder}/s")
+        server.listen()
+        opening = pool.submit(huddle.Subscription, f"{folder}/s", "c", None, "reliable", 60)
+        with server.accept()[0] as link, link.makefile("rb") as lines:
+            link.settimeout(60)
+            lines.readline()
+            link.sendall(b'{"ok":true,"subscription":1,"id":1}\n')
+            inbox = opening.result()
+            for _ in range(3):
+                link.sendall(event)
+                assert inbox.receive(60).text == "x"
+            with pytest.raises(huddle.Timeout):
+                inbox.receive(timeout)
+            assert json.loads(lines.readline()) == {"op": "messages.ack", "subscription": 1, "count": 3}
 
 
 def test_a_slow_reader_holds_back_its_sender_and_nobody_else(mesh):

@@ -19,6 +19,8 @@ Line = dict[str, Any]
 #: What has been read, the position of that in the stream, the position of the next line in it, and the
 #: number of messages before that line. It is replaced as a whole, so no interrupt finds it half changed.
 Input = tuple[bytearray, int, int, int]
+#: The start of a response that has nothing but its `id`.
+BARE_RESPONSE = b'{"ok":true,"id":'
 START_HINT = "start one with 'huddle up --detach'"
 
 
@@ -88,6 +90,11 @@ class Connection:
     def message_count(self) -> int:
         """The number of messages that `advance` has passed."""
         return self._input[3]
+
+    @property
+    def position(self) -> int:
+        """The number of bytes that `advance` has passed."""
+        return self._input[1] + self._input[2]
 
     def close(self) -> None:
         """Ends the connection, even if a forked process has a copy, and wakes a thread that waits on it."""
@@ -163,9 +170,11 @@ class Connection:
             self._wait(select.POLLIN, deadline, "nothing arrived from the node in time")
             data = self._input[0]
             size = len(data)
-            with suppress(OSError):
+            try:
                 # No bytecode runs between the system call and the record of its result.
                 any(map(data.extend, map(self._socket.recv, [1 << 16])))
+            except OSError:
+                raise self._closed() from None
             if len(data) == size:
                 raise self._closed()
         return found
@@ -178,6 +187,8 @@ class Connection:
             return None
         text, (known, line) = data[start:end], self._header
         if text != known:
+            if text.startswith(BARE_RESPONSE) and (number := text[len(BARE_RESPONSE):-2]).isdigit():
+                return {"ok": True, "id": int(number)}, (data, base, end, messages)
             line = json.loads(text.decode())
             if line.get("event") != "message":
                 return line, (data, base, end, messages)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -19,6 +20,9 @@ Lane = Literal["reliable", "fast"]
 MESSAGE_LIMIT, BATCH_LIMIT = (16 << 20) - 17, 4096
 #: The seconds for which closing waits for a stopped node to take the last confirmation.
 CLOSE_TIMEOUT = 5
+#: A confirmation that no sender waits for is delayed so that it covers several messages: until none has
+#: arrived for this many seconds, or until this many bytes are unconfirmed.
+CONFIRM_DELAY, CONFIRM_BYTES = 0.005, 8 << 10
 
 
 class Sender(NamedTuple):
@@ -50,7 +54,9 @@ class Receipt:
 
     @classmethod
     def parse(cls, line: Line) -> Receipt:
-        outcomes = [(entry["name"], entry["outcome"]) for entry in line.get("recipients", [])]
+        if "recipients" not in line:
+            return cls([], {})
+        outcomes = [(entry["name"], entry["outcome"]) for entry in line["recipients"]]
         return cls([name for name, outcome in outcomes if outcome == "received"],
                    {name: outcome for name, outcome in outcomes if outcome != "received"})
 
@@ -84,7 +90,8 @@ class Subscription:
         self._current: tuple[Input, bool] | None = None
         #: The thread that asked for it, and the exception that it was handling then.
         self._reader = (threading.current_thread(), sys.exc_info()[1])
-        self._confirmed = 0
+        #: The number of confirmed messages, and the position after them in the input.
+        self._confirmed = self._confirmed_position = 0
         #: How often the subscription has been told that messages may be missing.
         self.gaps = 0
         request = {"op": "messages.subscribe", "channel": channel, "session": session, "lane": lane,
@@ -105,7 +112,7 @@ class Subscription:
             raise Disconnected("closed", "the subscription is closed")
         self._finish_current(deadline)
         while True:
-            found = self._connection.buffered()
+            found = self._connection.buffered() or self._await_prompt_line(deadline)
             if found is None or self._connection.has_output:
                 self._confirm(deadline)
             line, rest = found or self._connection.peek(deadline)
@@ -160,12 +167,23 @@ class Subscription:
                 self._confirm(deadline)
             self._current = None
 
+    def _await_prompt_line(self, deadline: float | None) -> tuple[Line, Input] | None:
+        """Waits for the next line for as long as the confirmation may be delayed."""
+        if not 0 < self._connection.position - self._confirmed_position < CONFIRM_BYTES:
+            return None
+        limit = time.monotonic() + CONFIRM_DELAY
+        try:
+            return self._connection.peek(limit if deadline is None else min(limit, deadline))
+        except Timeout:
+            return None
+
     def _confirm(self, deadline: float | None) -> None:
         total = self._connection.message_count
         if total > self._confirmed:
             fields = b'"op":"messages.ack","subscription":%d,"count":%d'
             self._connection.enqueue(total, fields % (self._number, total - self._confirmed))
             self._confirmed = total
+        self._confirmed_position = self._connection.position
         # What the node sent before it closed can still be read, and the next call writes the rest.
         with suppress(Disconnected, Timeout):
             self._connection.flush(deadline)

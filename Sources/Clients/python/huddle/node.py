@@ -213,9 +213,11 @@ class Node:
             return use(self._connection)
         finally:
             # An interrupt may have come before the lock was taken, or before an earlier release.
-            with suppress(RuntimeError):
+            try:
                 while True:
                     self._lock.release()
+            except RuntimeError:
+                pass
 
 
 def connect(path: str | os.PathLike[str] | None = None, timeout: float = 30) -> Node:
