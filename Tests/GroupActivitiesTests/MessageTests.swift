@@ -166,21 +166,17 @@ struct MessageTests {
                 }
             }
             try await bob.hears("blobs sent")
-            // The transfers can end after 20 positions, and one stall of a process drops most of those.
+            // A stalled process drops positions, so `CursorTests` measures their share in virtual time.
             for peer in [ada, bob] {
-                while try await Int(peer.expect("fast ").prefix { $0 != " " }) ?? 0 < 120 {}
+                for _ in 1...120 { try await peer.expect("fast ") }
             }
             cyd.tell("cursor stop")
-            let last = try #require(Int(try await cyd.expect("cursor rests at ")))
+            try await cyd.expect("cursor rests at ")
             for peer in party.peers {
                 let wrong = peer.lines.filter { line in
                     ["gap ", "older ", "failed ", "error "].contains { line.hasPrefix($0) }
                 }
                 #expect(wrong.isEmpty, "\(peer.name): \(wrong.prefix(5))")
-            }
-            for peer in [ada, bob] {
-                let seen = peer.lines.count { $0.hasPrefix("fast ") }
-                #expect(seen > last / 2, "of \(last) positions \(seen) came")
             }
         }
     }
