@@ -180,4 +180,23 @@ struct InstrumentTests {
         }
         #expect(delays.count == 2 && delays.allSatisfy { $0 >= 40 }, "\(output)")
     }
+
+    @Test("the relay reports a datagram that the kernel refuses")
+    func relayRefusal() throws {
+        let home = try Home()
+        defer { home.remove() }
+        // The relay's sockets may not send to the loopback device's broadcast address.
+        let output = try home.shell(
+            Self.freePort + """
+                port=$(free SOCK_DGRAM)
+                huddle lab relay --listen $port --to 127.255.255.255:9 2>log >/dev/null &
+                timeout 60 sh -c 'until grep -q relaying log; do sleep .1; done'
+                echo ping >/dev/udp/127.0.0.1/$port
+                empty=$(printf ':%04X 00000000:0000 07 00000000:00000000' $port)
+                timeout 60 sh -c 'until grep -q "$0" /proc/net/udp; do sleep .1; done' "$empty"
+                kill $!; wait $! || true; cat log
+                """
+        )
+        #expect(output.contains("1 packets were dropped"), "\(output)")
+    }
 }

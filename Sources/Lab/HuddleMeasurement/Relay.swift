@@ -15,7 +15,7 @@ package actor Relay {
     /// Beyond this number, the client that has been silent longest is forgotten.
     private static let clientLimit: Int = 256
 
-    /// The datagrams that passed the rules, but for whose client no socket could be opened.
+    /// The datagrams that passed the rules, but that the kernel did not take or that had no socket.
     package private(set) var unsentCount: Int = 0
     /// A route's local address is that of its client.
     private var emulator: NetworkEmulator
@@ -103,13 +103,19 @@ package actor Relay {
                 replies.append(bytes, to: .address(client))
             } else if admit(client, now: loop.now) {
                 request.append(bytes, to: .address(server))
-                clients[client]?.socket.send(request)
+                if let socket = clients[client]?.socket { send(request, on: socket) }
                 request.removeAll()
             } else {
                 unsentCount += 1
             }
         }
-        listener.send(replies)
+        send(replies, on: listener)
         if let timer { loop.arm(timer, at: emulator.deadline) }
+    }
+
+    private func send(_ batch: DatagramBatch, on socket: UDPSocket) {
+        let before: Int = socket.statistics.sent
+        socket.send(batch)
+        unsentCount += batch.entries.count - (socket.statistics.sent - before)
     }
 }

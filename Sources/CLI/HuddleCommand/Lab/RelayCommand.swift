@@ -41,7 +41,7 @@ enum RelayCommand {
         var list: FaultList = await FaultList(relay.rules.entries, members: [], now: .zero)
         if case let count = await relay.unsentCount, count > 0 {
             list.warnings = [
-                "\(count) packets were dropped, because no socket could be opened for them"
+                "\(count) packets were dropped, because the system refused to send them"
             ]
         }
         for warning in list.warnings ?? [] { FaultCommand.warn(warning) }
