@@ -101,6 +101,49 @@ struct LabHuntTests {
     }
 
     @Test(
+        "a check passes only if all its work has ended well",
+        arguments: [("sleep 600 &", "left work running"), ("(sleep .1; exit 5) &", "background")]
+    )
+    func backgroundCheck(script: String, cause: String) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let text = """
+            { duration: "2s", backend: "processes", nodes: 2, check: ["sh", "-c", "\(script)"],
+              workload: [{ kind: "program", command: ["echo", "{}"], grace: "60s" }] }
+            """
+        let outcome = try home.lab("run", text, "--allow-programs")
+        #expect(
+            outcome.code == 3 && outcome.output.contains(cause),
+            "\(outcome.output)\(outcome.errors)"
+        )
+    }
+
+    @Test("a node that fails ends the hunt, although earlier runs have passed")
+    func failedNode() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let text = """
+            { duration: "4s", nodes: 2, faults: { kinds: ["pause"], count: 1, quiet: "3s" }, workload: [{ kind: "program", grace: "60s",
+              command: ["sh", "-c", "trap '' TERM; test $HUDDLE_SEED != 2 || kill -9 $PPID"] }] }
+            """
+        let outcome = try home.lab(
+            "hunt",
+            text,
+            "--allow-programs",
+            "--seed",
+            "1",
+            "--runs",
+            "2",
+            "--jobs",
+            "1"
+        )
+        #expect(
+            outcome.code == 1 && outcome.errors.contains("seed 2: "),
+            "\(outcome.output)\(outcome.errors)"
+        )
+    }
+
+    @Test(
         "the corrected forms of the programs with planted bugs pass a partition",
         arguments: [
             ("Sources/Examples/Counter", "counter"), ("Tests/CommandTests/Hunts", "lock"),

@@ -149,6 +149,7 @@ struct LabProgramTests {
             (#"printf 'waiting... {"metric": "x", "value": 1}\n'"#, "alone on its line"),
             (#"echo "{'metric': 'x', 'value': 1}""#, "invalid sample"),
             (#"echo '{"metric": "x", "value": 1}' >&2"#, "a sample on standard error"),
+            ("sleep 600 & printf unfinished; exit 7", "| unfinished"),
             ("sleep 600 &", "left work running in the background"),
             (
                 "setsid sh -c 'while echo; do sleep .1; done' & sleep 600",
@@ -167,6 +168,35 @@ struct LabProgramTests {
         let outcome = try run(script, in: home, seconds: 3)
         #expect(
             outcome.code == 3 && outcome.output.contains(cause),
+            "\(outcome.output)\(outcome.errors)"
+        )
+    }
+
+    @Test("a history that omits lines says so")
+    func longHistory() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let script =
+            #"trap '' TERM; test $HUDDLE_NODE = b || yes "[\"$(printf %060000d 0)\"]" | head -n 600"#
+        let outcome = try run(script, in: home)
+        #expect(
+            outcome.code == 0 && outcome.output.contains("on a printed too much"),
+            "\(outcome.output)"
+        )
+    }
+
+    @Test("a write that vanishes is lost, even if its key is written again")
+    func vanishedWrite() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let text = """
+            { duration: "8s", backend: "processes", nodes: 2, expect: ["state.lost_writes == 0"],
+              workload: [{ kind: "state", from: "n1", rate: "1/s", keys: 1 }, { kind: "program", from: "n1", grace: "60s",
+                command: ["sh", "-c", "for _ in 1 2 3; do until huddle values delete lab.0.0.0.0; do sleep .1; done; done"] }] }
+            """
+        let outcome = try home.lab("run", text, "--allow-programs")
+        #expect(
+            outcome.output.contains(/FAILED +state.lost_writes/),
             "\(outcome.output)\(outcome.errors)"
         )
     }

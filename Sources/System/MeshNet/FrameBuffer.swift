@@ -10,6 +10,9 @@ package struct FrameBuffer: Sendable {
     /// The number of bytes that have not been taken.
     package var count: Int { bytes.count - start }
 
+    /// Returns the first bytes that have not been taken, and leaves them in place.
+    package func peek(upTo limit: Int) -> [UInt8] { Array(bytes[start...].prefix(limit)) }
+
     package mutating func append(_ more: [UInt8]) {
         if start > 0 { (bytes, searched, start) = (Array(bytes[start...]), searched - start, 0) }
         bytes += more

@@ -49,8 +49,7 @@ enum ExperimentCommand {
             let source: String =
                 summary.backend == .simulated ? "simulated" : "real, \(summary.backend)"
             let caveat: String =
-                summary.runs.contains { $0.warnings != nil }
-                ? "; warning: the machine did not keep the requested times" : ""
+                result.isPunctual ? "" : "; warning: the machine did not keep the requested times"
             Terminal.print(
                 "\(describe(summary))\n\n\(summary.name.printable): \(summary.verdict) (\(source))\(caveat)"
             )

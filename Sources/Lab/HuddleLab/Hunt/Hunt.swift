@@ -118,7 +118,7 @@ package struct Hunt {
                 if let check = attempt.failedChecks.first {
                     return try keep(attempt, check: check, cell: number % experiment.cells.count)
                 }
-                try count(attempt.outcome)
+                try count(attempt)
             }
         } while summary.passedRuns < options.runs ?? .max && SystemClock.now() < deadline
         guard summary.passedRuns > 0 else { throw tooManyInvalidRuns }
@@ -133,14 +133,20 @@ package struct Hunt {
         )
     }
 
-    /// Counts a run in which no check failed, and gives up if most runs prove nothing.
-    private mutating func count(_ outcome: Result<Run, Failure>) throws(Failure) {
-        switch outcome {
+    /// Counts a run in which no check failed; gives up if a node has failed, or if most runs prove nothing.
+    private mutating func count(_ attempt: TrialPool.Attempt) throws(Failure) {
+        switch attempt.outcome {
         case .success(let run) where run.result.verdict == .passed:
             summary.passedRuns += 1
-            if run.result.warnings != nil { summary.lateRuns += 1 }
+            if !run.isPunctual { summary.lateRuns += 1 }
             return
         case .success(let run): summary.lastProblem = run.result.problems.first
+        case .failure(let failure) where failure.code == "lab":
+            throw Failure(
+                "lab",
+                "seed \(attempt.trial.seed): \(failure.message)",
+                hint: "'huddle lab run' with --seed \(attempt.trial.seed) repeats this run"
+            )
         case .failure(let failure):
             guard summary.passedRuns > 0 else { throw failure }
             summary.lastProblem = failure.message

@@ -34,10 +34,10 @@ struct TrialPool {
 
         /// The names of the checks that failed.
         var failedChecks: [String] {
-            (result?.expectations ?? []).filter { !$0.passed }.map(\.expectation)
+            (run?.result.expectations ?? []).filter { !$0.passed }.map(\.expectation)
         }
 
-        fileprivate var result: RunResult? { try? outcome.get().result }
+        fileprivate var run: Run? { try? outcome.get() }
     }
 
     /// The number of trials that the next batch should have.
@@ -87,7 +87,7 @@ struct TrialPool {
         }
         count += trials.count
         if let interruption { throw interruption }
-        adapt(wasPunctual: attempts.allSatisfy { $0.result?.warnings == nil }, load: trials.count)
+        adapt(wasPunctual: attempts.allSatisfy { $0.run?.isPunctual != false }, load: trials.count)
         return attempts.sorted { $0.number < $1.number }
     }
 

@@ -34,6 +34,8 @@ struct Run: Sendable {
     let schedule: LinkSchedule
     /// The JSON lines of the programs.
     let lines: [History.Line]
+    /// Whether the machines kept the requested times.
+    let isPunctual: Bool
 
     init(_ records: [Record], of trial: Trial, lines: [History.Line] = [], check: Check? = nil) {
         let experiment: Experiment = trial.experiment
@@ -61,12 +63,14 @@ struct Run: Sendable {
                 )
                 return Check(expectation, evidence: evidence)
             }
+        let warnings: [String] = timing.warnings + programs.warnings
+        isPunctual = timing.warnings.isEmpty
         result = RunResult(
             parameters: trial.parameters,
             seed: trial.seed,
             verdict: !problems.isEmpty ? .invalid : checks.allSatisfy(\.passed) ? .passed : .failed,
             problems: problems,
-            warnings: timing.warnings.isEmpty ? nil : timing.warnings,
+            warnings: warnings.isEmpty ? nil : warnings,
             faults: trial.drawnFaults?.map(\.compactText),
             expectations: checks,
             metrics: Self.summarize(samples, from: experiment.warmup),
@@ -126,6 +130,9 @@ package struct ExperimentResult: Sendable {
     package let summary: ExperimentSummary
     let experiment: Experiment
     let runs: [Run]
+
+    /// Whether the machines kept the requested times in all runs.
+    package var isPunctual: Bool { runs.allSatisfy(\.isPunctual) }
 
     /// Performs the runs one after another; `progress` receives a run's number and its time in seconds.
     package init(

@@ -4,6 +4,7 @@ import HuddleConsole
 struct ProgramResults {
     private(set) var samples: [Sample] = []
     private(set) var checks: [Check] = []
+    private(set) var warnings: [String] = []
 
     init(_ records: [Record], of experiment: Experiment) {
         var starts: [Int] = experiment.programs.map { _ in 0 }
@@ -19,6 +20,12 @@ struct ProgramResults {
                 let place: String =
                     "\(experiment.nodes.all[record.node]) at \(significant(record.time)) s"
                 failures[number].append(("\(place): \(reason)".printable, lines))
+            case .historyCut(let number):
+                warnings.append(
+                    ("'\(experiment.programs[number].text.prefix(60))' on \(experiment.nodes.all[record.node]) printed too much; "
+                        + "the history omits its lines from \(significant(record.time)) s")
+                        .printable
+                )
             default: break
             }
         }

@@ -104,6 +104,8 @@ struct Record: Codable, Sendable {
         case programReady(Int)
         /// A program has printed a line of JSON.
         case printed(String, incarnation: Int)
+        /// The program has printed more JSON than the history takes.
+        case historyCut(program: Int)
         /// Whole lines that the node's programs have printed.
         case output(Data)
         case sample(metric: String, value: Double)

@@ -17,8 +17,9 @@ package enum AgentProcess {
     private static let keptHome: Mutex<String?> = Mutex(nil)
     private static let programs: ProgramSet = ProgramSet()
     private static let pause: PauseDeadline = PauseDeadline()
+    private static let check: CheckSupervisor = CheckSupervisor()
 
-    /// Runs one node, or keeps its folder, until standard input closes.
+    /// Runs one node or one check, or keeps a node's folder, until standard input closes.
     package static func run(isRemote: Bool, version: String) async throws(Failure) {
         Signals.release()
         ProcessTree.adoptOrphans()
@@ -38,8 +39,11 @@ package enum AgentProcess {
             end()
         }
         var input: AsyncStream<Data>.Iterator = lines.makeAsyncIterator()
-        guard let line = await input.next(),
-            let plan = try? JSONDecoder().decode(AgentPlan.self, from: line),
+        let first: Data = await input.next() ?? Data()
+        if let request = try? JSONDecoder().decode(CheckSupervisor.Request.self, from: first) {
+            return try await writeLine(check.run(request), to: 1)
+        }
+        guard let plan = try? JSONDecoder().decode(AgentPlan.self, from: first),
             plan.version == AgentPlan.currentVersion
         else {
             throw Failure(
@@ -97,6 +101,7 @@ package enum AgentProcess {
             if keptHome.withLock({ $0 == nil }) { _exit(0) }
         }
         programs.kill()
+        check.kill()
         keptHome.withLock { path in
             // If the runner was killed, the node may still be writing.
             for _ in 0..<20 {

@@ -26,34 +26,57 @@ struct HistoryCheck {
         }
         let log: String = "\(folder)/check.txt"
         try? FileManager.default.removeItem(atPath: log)
-        let child: ChildProcess = try ChildProcess.start(
-            command: command + [URL(filePath: "\(folder)/history.ndjson").path],
-            in: workingFolder,
-            environment: childEnvironment(setting: ["HUDDLE_SEED": "\(seed)"]),
-            output: .file(log),
-            errors: .file(log)
+        let reply: CheckSupervisor.Reply = try await ask(
+            CheckSupervisor.Request(
+                command: command + [URL(filePath: "\(folder)/history.ndjson").path],
+                workingFolder: workingFolder,
+                log: log
+            )
         )
-        let status: Int32? = try await wait(for: child)
         return Check(
             expectation: name,
-            passed: status == 0,
-            observed: status.map(ChildProcess.describe)
-                ?? "it did not end within \(shown(Self.timeLimit))",
+            passed: reply.passed,
+            observed: reply.observed,
             observations: history.lines.count,
-            output: status == 0 ? nil : Self.lastLines(of: log)
+            output: reply.passed ? nil : Self.lastLines(of: log)
         )
     }
 
-    /// Returns the exit status, or `nil` if the time is over; nothing of the check runs on.
-    private func wait(for child: ChildProcess) async throws(Failure) -> Int32? {
-        defer { child.signalGroup(SIGKILL) }
+    /// Lets an agent run the check; it kills the check when its input closes, even if this process was killed.
+    private func ask(
+        _ request: CheckSupervisor.Request
+    ) async throws(Failure) -> CheckSupervisor.Reply {
+        let (input, output) = try (makePipe(), makePipe())
+        defer { for end in [input.reading, output.reading, output.writing] { close(end) } }
+        let agent: ChildProcess = try ChildProcess.start(
+            ["lab", "agent"],
+            environment: childEnvironment(setting: ["HUDDLE_SEED": "\(seed)"]),
+            input: input.reading,
+            output: .descriptor(output.writing),
+            errors: .descriptor(output.writing)
+        )
+        writeLine(request, to: input.writing)
         let deadline: Instant = SystemClock.now() + Self.timeLimit
-        while SystemClock.now() < deadline {
-            if let status = child.reap() { return status }
-            try checkInterruption()
+        var (isOpen, interruption): (Bool, Failure?) = (true, nil)
+        while agent.reap() == nil {
+            do { try checkInterruption() } catch { interruption = interruption ?? error }
+            if interruption != nil || SystemClock.now() > deadline, exchange(&isOpen, with: false) {
+                close(input.writing)
+            }
             try? await Task.sleep(for: .milliseconds(10))
         }
-        return nil
+        if isOpen { close(input.writing) }
+        if let interruption { throw interruption }
+        guard isOpen else {
+            return .init(passed: false, observed: "it did not end within \(shown(Self.timeLimit))")
+        }
+        let hasOutput: Bool = waitReadable([output.reading], within: .zero) == [true]
+        let line: Data = Data(hasOutput ? readSome(output.reading, limit: 4096) ?? [] : [])
+        guard let reply = try? JSONDecoder().decode(CheckSupervisor.Reply.self, from: line) else {
+            let message: String = String(decoding: line.prefix(300), as: UTF8.self)
+            throw Failure("lab", "cannot run the check: \(message)".printable)
+        }
+        return reply
     }
 
     private static func lastLines(of path: String) -> [String] {

@@ -6,23 +6,27 @@ import HuddleMeasurement
 /// Each incarnation has keys of its own. It reports what it finds in those of its predecessors before
 /// it deletes them, and looks at each of its own before it overwrites it.
 final class KeyWriter {
-    private let values: Values
+    private let session: Session
     private let prefix: String
     private let incarnation: Int
     private let keyCount: Int
     /// The highest acknowledged number in each key.
     private var acknowledged: [String: Int] = [:]
 
-    init(_ values: Values, workload: Int, of plan: AgentPlan) {
-        (self.values, prefix) = (values, "lab.\(workload).\(plan.index)")
+    private var values: Values { session.values }
+
+    init(_ session: Session, workload: Int, of plan: AgentPlan) {
+        (self.session, prefix) = (session, "lab.\(workload).\(plan.index)")
         (incarnation, keyCount) = (plan.incarnation, plan.workloads[workload].keyCount)
     }
 
     func key(for number: Int) -> String { stem(for: number) + "\(incarnation)" }
 
-    /// Whether this node's replica has an older write in the key than one that was acknowledged.
+    /// Whether this node's replica lacks the key's last acknowledged write, and has no later one.
     func isReverted(_ key: String) async -> Bool {
-        guard let last = acknowledged[key], let value = await values[key] else { return false }
+        guard let last = acknowledged[key] else { return false }
+        // A node outside the session has no replica.
+        guard let value = await values[key] else { return await session.localParticipant != nil }
         return NumberedPayload.number(in: value.bytes) ?? -1 < last
     }
 

@@ -21,6 +21,7 @@ struct ProgramOutput {
     private var tail: [[UInt8]] = []
     private var (forwardedBytes, sampleCount): (Int, Int) = (0, 0)
     private var history: (lines: Int, bytes: Int) = (0, 0)
+    private var isHistoryCut: Bool = false
     private var metrics: Set<String> = []
 
     /// Takes the descriptors of standard output and standard error; the caller closes them.
@@ -38,9 +39,12 @@ struct ProgramOutput {
     /// The streams that some process can still write to.
     var openDescriptors: [Int32] { streams.map(\.descriptor) }
 
-    /// The last lines that were not samples.
+    /// The last lines that were not samples, also those that have no newline yet.
     var lastLines: [String] {
-        tail.suffix(20).map { String(decoding: $0.prefix(300), as: UTF8.self) }
+        let unfinished: [[UInt8]] = streams.map { $0.input.peek(upTo: 300) }.filter { !$0.isEmpty }
+        return (tail + unfinished).suffix(20).map {
+            String(decoding: $0.prefix(300), as: UTF8.self)
+        }
     }
 
     /// Handles what has arrived, and returns whether anything had.
@@ -128,6 +132,8 @@ struct ProgramOutput {
             refuse(
                 "more than \(Self.historyLimit.lines) lines or \(Self.historyLimit.bytes >> 20) MiB of JSON"
             )
+        } else if !exchange(&isHistoryCut, with: true) {
+            emit(.historyCut(program: number))
         }
     }
 

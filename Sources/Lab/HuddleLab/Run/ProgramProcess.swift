@@ -23,9 +23,6 @@ final class ProgramProcess: Sendable {
         var isOver: Bool = false
     }
 
-    /// How long helper processes may outlive a program that ends by itself.
-    private static let settlingTime: Duration = .milliseconds(500)
-
     private let child: ChildProcess
     private let number: Int
     private let grace: Double
@@ -150,17 +147,18 @@ final class ProgramProcess: Sendable {
     }
 
     private func noteExit(_ status: Int32, isMain: Bool, _ state: inout State) {
-        // A program may end its own helpers with these signals.
-        let signals: [Int32] = isMain ? (state.isTerminated ? [SIGTERM] : []) : [SIGTERM, SIGPIPE]
-        if status != 0, !signals.map(Signals.exitCode).contains(status) {
-            fail(ChildProcess.describe(status) + (isMain ? "" : " of a background process"), &state)
+        if let fault = ChildProcess.fault(
+            in: status,
+            isMain: isMain,
+            isTerminated: state.isTerminated
+        ) {
+            fail(fault, &state)
         }
         guard isMain else { return }
         state.hasExited = true
         state.deadline =
             state.deadline ?? (
-                SystemClock.now() + Self.settlingTime,
-                "it left work running in the background; end a script with 'wait', or use 'exec'"
+                SystemClock.now() + ChildProcess.settlingTime, ChildProcess.leftoverWork
             )
     }
 
@@ -176,34 +174,4 @@ final class ProgramProcess: Sendable {
         guard !exchange(&state.hasFailed, with: true) else { return }
         emit(.programFailed(number, reason: reason, lastLines: state.output.lastLines))
     }
-}
-
-extension ChildProcess {
-    /// Starts a user's command in a folder, or in the current one if this machine lacks it.
-    static func start(
-        command: [String],
-        in folder: String,
-        environment: [String],
-        output: Stream,
-        errors: Stream
-    ) throws(Failure) -> ChildProcess {
-        // The command's words are the shell's arguments, so it never interprets them.
-        try start(
-            ["-c", #"cd -- "$1" 2>/dev/null; shift; exec "$@""#, "huddle", folder] + command,
-            program: "/bin/sh",
-            environment: environment,
-            output: output,
-            errors: errors
-        )
-    }
-
-    static func describe(_ status: Int32) -> String {
-        "exit status \(status)" + (status > 128 ? " (signal \(status - 128))" : "")
-    }
-}
-
-/// Returns this process's environment, with some variables added or replaced.
-func childEnvironment(setting own: [String: String]) -> [String] {
-    wholeEnvironment().filter { own[String($0.prefix { $0 != "=" })] == nil }
-        + own.map { "\($0)=\($1)" }
 }

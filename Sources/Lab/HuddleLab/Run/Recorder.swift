@@ -62,8 +62,9 @@ final class Recorder: Sendable {
             case .home, .packet, .output: return
             case .programReady(let number), .programFailed(let number, _, _):
                 state.nodes[node].settledPrograms.insert(number)
-            case .dropped, .blocked, .survived, .reverted, .stalled, .launched, .printed, .sample,
-                .began, .ended:
+            case .dropped, .blocked, .survived, .reverted, .stalled, .launched, .printed,
+                .historyCut,
+                .sample, .began, .ended:
                 break
             }
             state.records.append(record)

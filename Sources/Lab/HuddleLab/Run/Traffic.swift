@@ -154,7 +154,7 @@ actor Traffic {
 
     private func generateWrites(_ index: Int) async {
         let workload: Workload = plan.workloads[index]
-        writers[index] = KeyWriter(session.values, workload: index, of: plan)
+        writers[index] = KeyWriter(session, workload: index, of: plan)
         let begin: Double = resumption
         for number in 0..<(workload.count ?? 0) where workload.dueTime(of: number) >= begin {
             await clock.sleep(until: workload.dueTime(of: number))
