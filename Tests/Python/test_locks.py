@@ -142,3 +142,14 @@ def test_the_job_queue_runs_no_job_twice_across_a_partition_and_a_kill(mesh, tmp
         mesh.wait_until(lambda: len(runs()) >= 58)
     names = [name for name, _ in runs()]
     assert len(names) == len(set(names))
+
+
+def test_a_wrong_job_does_not_end_the_worker(mesh):
+    ada, _ = mesh.start("ada", "bob")
+    script = [sys.executable, os.fspath(ROOT / "Sources/Examples/JobQueue/jobs.py")]
+    for name, command in ("a", "no-such-program"), ("b", "true"), ("b", "false"):
+        added = subprocess.run([*script, "add", name, command], env=ada.environment, capture_output=True)
+    assert (added.returncode, added.stderr) == (1, b"there is a job named 'b' already\n")
+    with started(ada, *script, "work"):
+        mesh.wait_until(lambda: (state := ada.values.get("state/job/b")) and state.text == "exited with 0")
+    assert ada.values.get("state/job/a").text.startswith("did not start")

@@ -1,7 +1,8 @@
 """A job queue that runs no job twice, whatever fails.
 
     python3 jobs.py add NAME COMMAND...    queues a job
-    python3 jobs.py work                   runs jobs; start it on any number of members
+    python3 jobs.py work                   runs jobs in turn with the workers on other members
+    huddle values list --prefix state/     shows the results
 """
 
 import json
@@ -15,7 +16,10 @@ import huddle
 
 def add(node: huddle.Node, name: str, command: list[str]) -> None:
     """Queues a job under a name that has not been used."""
-    node.values.set(f"job/{name}", json.dumps(command), if_absent=True)
+    try:
+        node.values.set(f"job/{name}", json.dumps(command), if_absent=True)
+    except huddle.Conflict:
+        sys.exit(f"there is a job named {name!r} already")
 
 
 def coordinate(node: huddle.Node, lock: huddle.Lock) -> None:
@@ -31,8 +35,11 @@ def coordinate(node: huddle.Node, lock: huddle.Lock) -> None:
                 continue
             # A side that is cut off takes writes too. The next holder sees this one if it is confirmed.
             if lock.confirm():
-                status = subprocess.run(json.loads(job.text)).returncode
-                node.values.set(f"state/{key}", f"exited with {status}")
+                try:
+                    outcome = f"exited with {subprocess.run(json.loads(job.text)).returncode}"
+                except (OSError, TypeError, ValueError) as error:
+                    outcome = f"did not start: {error}"
+                node.values.set(f"state/{key}", outcome)
 
 
 def work(node: huddle.Node) -> None:

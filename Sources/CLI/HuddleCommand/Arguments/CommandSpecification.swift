@@ -83,7 +83,11 @@ struct CommandSpecification: Sendable {
 
     /// The usage line.
     var synopsis: String {
-        ["huddle", name, operands, "[OPTION...]"].filter { !$0.isEmpty }.joined(separator: " ")
+        let words: [Substring] = operands.split(separator: " ")
+        // What follows `--` is never an option.
+        let end: Int = words.firstIndex(of: "--") ?? words.count
+        return (["huddle", name[...]] + words[..<end] + ["[OPTION...]"] + words[end...])
+            .joined(separator: " ")
     }
 
     /// The summary as a sentence.

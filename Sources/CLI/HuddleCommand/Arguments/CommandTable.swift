@@ -461,9 +461,9 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "Waits for the lock, runs the command, and exits with its status. Waiters are served in order, "
                 + "and only on the room's primary side. HUDDLE_LOCK_TOKEN has a number that grows with each grant.",
-            "If the lock is lost or 'huddle lock' is killed, the command and the processes that it has started get "
-                + "SIGTERM, and SIGKILL within a second. Exits with 4 after a loss or the timeout. A free lock is "
-                + "granted even with '--timeout 0s'.",
+            "If the lock is lost or 'huddle lock' gets SIGKILL, the command and the processes that it has started get "
+                + "SIGTERM, and SIGKILL within a second. A SIGTERM is passed on, and the lock is held until the command "
+                + "ends. Exits with 4 after a loss or the timeout. A free lock is granted even with '--timeout 0s'.",
         ],
         examples: [
             "huddle lock backup -- ./backup.sh", "huddle lock deploy --timeout 30s -- make deploy",

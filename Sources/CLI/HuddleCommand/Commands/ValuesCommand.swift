@@ -56,10 +56,10 @@ enum ValuesCommand {
         switch verb {
         case "watch": return try watch(invocation, session: session, key: words.dropFirst().first)
         case "list":
-            return try invocation.run(
-                .listValues(session: session, local: local, prefix: invocation.value("--prefix")),
-                list
-            )
+            let prefix: String? = invocation.value("--prefix")
+            return try invocation.run(.listValues(session: session, local: local, prefix: prefix)) {
+                list($0, prefix: prefix)
+            }
         case "get": return try get(words[1], invocation)
         case "delete":
             return try invocation.run(
@@ -150,10 +150,11 @@ enum ValuesCommand {
         }
     }
 
-    private static func list(_ answer: ValueList) -> String {
+    private static func list(_ answer: ValueList, prefix: String?) -> String {
         let values = answer.values
         guard !values.isEmpty else {
-            return "no values; set one with 'huddle values set KEY VALUE'"
+            return prefix.map { "no key begins with '\($0.printable)'" }
+                ?? "no values; set one with 'huddle values set KEY VALUE'"
         }
         var grid = Grid()
         for value in values {

@@ -37,8 +37,11 @@ struct Finding {
         try directory.prepare()
         var source: JSON5 = trial.experiment.source
         source["folder"] = .string(Self.path(of: trial.experiment.folder, from: directory.path))
+        let caveat: String =
+            trial.experiment.backend == .simulated
+            ? "" : "// Real processes are not deterministic, so one pass does not prove a fix.\n"
         try directory.write(
-            "// Run with: \(replay.printable)\n" + source.fileText,
+            "// Run with: \(replay.printable)\n" + caveat + source.fileText,
             to: Self.fileName
         )
         for name in (try? FileManager.default.contentsOfDirectory(atPath: attempt.folder.path))
