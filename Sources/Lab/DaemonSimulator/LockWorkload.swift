@@ -26,6 +26,8 @@ final class LockWorkload: Workload {
     private let ledger: Ledger
     private let machines: [Machine]
     private var holders: [Holder] = []
+    /// The programs that have asked for a release; each closes when it has the response.
+    private var releasing: [Program] = []
     /// For each lock, the holders so far, in the order in which they learned of their leases.
     private var history: [String: [Holder]] = [:]
 
@@ -33,7 +35,7 @@ final class LockWorkload: Workload {
         (self.machines, self.ledger) = (machines, ledger)
     }
 
-    var isSettled: Bool { holders.isEmpty }
+    var isSettled: Bool { holders.isEmpty && releasing.allSatisfy(\.isClosed) }
 
     func act(on machine: Machine) async {
         guard holders.count < 6, ledger.happens(0.03), let program = machine.connect("lock") else {
@@ -130,6 +132,7 @@ final class LockWorkload: Workload {
         holder.lease = holder.lease.map { $0.lowerBound...min($0.upperBound, ledger.now) }
         holder.isDone = true
         guard ledger.happens(0.5) else { return holder.program.close() }
+        releasing.append(holder.program)
         holder.program.ask("lock.release", ["lock": number]) {
             [unowned program = holder.program] _ in program.close()
         }
