@@ -36,6 +36,35 @@ struct LostMessageTests {
         }
     }
 
+    @Test(
+        "a member that has rejoined behind a partition hears of a message that was addressed to it"
+    )
+    func formerMember() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 2))
+            var events: [String] = []
+            subscriber.onEvent = { kind, _ in events.append(kind) }
+            try await cluster.ask(subscriber, "room.leave")
+            try await cluster.run(for: .seconds(2))
+            cluster.isolate(0)
+            try await cluster.run(for: .seconds(5))
+            let invite = try await cluster.ask(cluster.program(on: 1), "invite.open")
+            try await cluster.ask(subscriber, "room.join", ["target": invite["link"]])
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            let key = JSON.string(cluster.machines[2].key.fingerprint)
+            let receipt = try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": "lost", "to": [key]]
+            )
+            try await cluster.run(for: .seconds(5))
+            #expect(receipt.outcomes.map { $0.suffix(6) } == ["failed"] && events.isEmpty)
+            cluster.isolate(nil)
+            try await cluster.run(for: .seconds(20))
+            #expect(events == ["gap"])
+        }
+    }
+
     @Test("a publisher that a majority room has dropped still tells of the loss")
     func droppedPublisher() async throws {
         try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in

@@ -44,14 +44,17 @@ actor GapService: LoopActor {
         notify(member)
     }
 
-    /// Sends the notices of the members that are back, and forgets those of former members.
+    /// Sends the notices of the members that are back.
+    ///
+    /// A former member may have rejoined on another side of a partition, so its notices stay while they are few.
     func update() {
         let (listed, admitted): (Set<NodeID>, [NodeID]) = node.assumeIsolated {
             (Set($0.members.map(\.node)), $0.admittedKeys)
         }
         unlisted = admitted.filter { !listed.contains($0) && $0 != node.id }
         for (member, notice) in history.takeNotices() { owe(notice, to: member) }
-        owed = owed.filter { listed.contains($0.key) || unlisted.contains($0.key) }
+        let former: [NodeID] = owed.keys.filter { !listed.contains($0) && !unlisted.contains($0) }
+        if former.count > Limits.members { for member in former { owed[member] = nil } }
         for member in owed.keys.sorted() { notify(member) }
     }
 
