@@ -87,6 +87,11 @@ package struct Roster: Sendable {
         return Dictionary(all, uniquingKeysWith: max)
     }
 
+    /// The highest serial that a removal of the key revokes; zero if it was never removed.
+    package func removedSerial(of key: NodeID) -> UInt32 {
+        removals.last { $0.target.subject == key }?.target.serial ?? 0
+    }
+
     /// Certifies a key; returns `nil` if it cannot become a member, or is one and `renews` is `false`.
     ///
     /// A renewal outlasts a departure that this copy has not heard of.

@@ -4,23 +4,21 @@ import MeshWire
 
 /// Checks that a removal holds on every node that has learned of it, also after a restart.
 ///
-/// Only an invitation with a higher serial ends it.
+/// Only an invitation from a member that knows of it ends it.
 struct Removals {
     static let invariant: String = "a removed key stays out"
 
     /// The keys that each node has reported as removed, with their serials then.
     private var known: [Int: [(key: NodeID, serial: UInt32)]] = [:]
-    /// The highest serial that an invitation has given to each key.
+    /// The serial of each key's latest removal that one of its inviters knew of.
     private var invited: [NodeID: UInt32] = [:]
 
     mutating func note(_ removed: NodeID, at node: Int, roster: Roster?) {
-        // The removal and a later admission can arrive together.
-        guard roster?.members.contains(removed) != true || invited[removed] ?? 0 < 2 else { return }
-        known[node, default: []].append((removed, roster?.serials[removed] ?? 1))
+        known[node, default: []].append((removed, roster?.removedSerial(of: removed) ?? 1))
     }
 
     mutating func noteInvitation(of guest: NodeID, roster: Roster?) {
-        invited[guest] = max(invited[guest] ?? 0, roster?.serials[guest] ?? 0)
+        invited[guest] = max(invited[guest] ?? 0, roster?.removedSerial(of: guest) ?? 0)
     }
 
     mutating func forget(at node: Int) { known[node] = nil }
@@ -41,6 +39,6 @@ struct Removals {
     }
 
     private func removed(at node: Int) -> [NodeID] {
-        known[node, default: []].filter { $0.serial >= invited[$0.key] ?? 0 }.map(\.key)
+        known[node, default: []].filter { $0.serial > invited[$0.key] ?? 0 }.map(\.key)
     }
 }

@@ -29,6 +29,7 @@ extension EngineRun {
         guard case .inviteOpened(_, let open)? = answers[invite] else { return }
         try restart(index)
         returning.willJoin(life(index))
+        if !hasRemovals { outcasts.remove(index) }
         let stored: [RoomID] = try cluster.storedState(of: index) == nil ? [] : [room]
         // A node that has stored nothing of the room joins like a new one.
         if stored.isEmpty { removals.forget(at: index) }

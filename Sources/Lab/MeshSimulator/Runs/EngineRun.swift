@@ -46,6 +46,8 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var keys: [Int: NodeID] = [:]
     /// The nodes that a member has begun to remove, or that have begun to leave for good.
     var outcasts: Set<Int> = []
+    /// Whether any member has begun a removal, which may also revoke the target's guests.
+    private(set) var hasRemovals: Bool = false
     var returning: ReturningMembers = ReturningMembers()
     /// Whether the nodes enter by invitation, or else by a copy of the founder's record.
     let usesCodes: Bool
@@ -123,6 +125,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             !world.nodes[author].isPaused
         else { return }
         outcasts.insert(index)
+        hasRemovals = true
         try perform(.remove(takeRequest(author, .control), key), on: author)
     }
 
@@ -141,7 +144,8 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     override func leave(_ index: Int) throws(Violation) {
         leavers.insert(index)
         if world.nodes[index].process?.role != nil { departing.insert(life(index)) }
-        try perform(.leaveRoom(takeRequest(index, .control)), on: index)
+        let isFinal: Bool = returning.isQuitting(life(index))
+        try perform(.leaveRoom(takeRequest(index, .control), isFinal: isFinal), on: index)
     }
 
     override func end(_ life: Life) {

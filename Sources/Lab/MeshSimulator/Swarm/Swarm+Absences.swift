@@ -73,6 +73,9 @@ extension Swarm {
         guard swarm.has(.returns), let node = others.randomElement(using: &random) else {
             return []
         }
+        if others.count > 1, seed.mixed("swarm.missedReturns") < 40 {
+            return missedReturns(swarm, seed)
+        }
         let hosts: [Int] = (0..<swarm.nodes).filter { $0 != node }
         var script: [PlannedFault] = []
         var time: Instant = swarm.safety.lowerBound
@@ -89,5 +92,29 @@ extension Swarm {
             }
         }
         return script
+    }
+
+    /// Lets a node leave and return unseen by most members, which then act on their outdated roster.
+    private static func missedReturns(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        var random: SeededGenerator = seed.stream("swarm.missedSteps")
+        let others: [Int] = (0..<swarm.nodes).filter { $0 != swarm.anchor }.shuffled(using: &random)
+        let (node, host, anchor): (Int, Int, Int) = (others[0], others[1], swarm.anchor)
+        let cut: FaultAction = .partition(Partition(groups: [[node, host]]))
+        let steps: [FaultAction] = random.pick([
+            // An inviter has missed the last departure.
+            [
+                cut, .quit(node), .invite(node, by: host), .quit(node),
+                .partition(.isolating(host)), .invite(node, by: anchor), .heal,
+            ],
+            // The only witness of a return leaves.
+            [.quit(node), cut, .invite(node, by: host), .quit(host), .heal],
+            // A member removes a key without knowing of its return.
+            [cut, .quit(node), .invite(node, by: host), .remove(node, by: anchor), .heal],
+        ])
+        var time: Instant = swarm.safety.lowerBound
+        return steps.map { action in
+            time += random.duration(in: .milliseconds(500)...(.milliseconds(2000)))
+            return PlannedFault(time: time, action: action)
+        }
     }
 }
