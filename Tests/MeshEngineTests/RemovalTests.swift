@@ -75,6 +75,29 @@ struct RemovalTests {
         #expect(connections(world, 3) == 0)
     }
 
+    @Test("a member that missed an admission connects to the guest without the inviter")
+    func missedAdmission() throws {
+        let world = try EngineWorld.room(2)
+        world.passes = { $0 != 0 && $1 != 0 }
+        world.addNode(2, seed: 1)
+        world.run(.seconds(3))
+        world.command(1, .openInvite(60))
+        world.command(2, .join(61, .code(try #require(world.code(of: 60)), near: nil)))
+        #expect(world.run { world.joined(2, 61) })
+        world.passes = { $0 != 1 && $1 != 1 }
+        #expect(world.run(for: .seconds(20)) { view(world, 0) == [key(world, 0), key(world, 2)] })
+    }
+
+    @Test("a copy of a member that has left is told so")
+    func restoredAfterLeaving() throws {
+        let world = try EngineWorld.room(2)
+        let old = try record(world, 1)
+        world.command(1, .leaveRoom(7, isFinal: true))
+        world.run(.seconds(1))
+        world.command(1, .resumeRoom(8, old))
+        #expect(world.run(for: .seconds(2)) { isEvicted(world, 1) })
+    }
+
     @Test("a member that missed two rotations returns without an invitation")
     func offline() throws {
         let world = try EngineWorld.room(4)

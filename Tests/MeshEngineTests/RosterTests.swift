@@ -60,11 +60,65 @@ struct RosterTests {
         var roster = room()
         roster.admit(keys[3].nodeID, as: .member, by: keys[1])
         var unaware = roster
-        #expect(roster.resign(keys[1]) != nil)
+        #expect(roster.resign(keys[1]).count == 1)
         #expect(members(roster) == [0, 2, 3] && roster.revoked.isEmpty)
         unaware.admit(keys[1].nodeID, as: .member, by: keys[2], renews: true)
         roster.merge(unaware)
         #expect(members(roster) == [0, 1, 2, 3])
+    }
+
+    @Test("an admission holds however many departures its issuer has missed", arguments: 1...3)
+    func missedDepartures(count: Int) {
+        var (roster, unaware) = (room(), room())
+        for _ in 0..<count {
+            roster.admit(keys[1].nodeID, as: .member, by: keys[0], renews: true)
+            _ = roster.resign(keys[1])
+        }
+        #expect(members(roster) == [0, 2])
+        unaware.admit(keys[1].nodeID, as: .member, by: keys[2], renews: true)
+        roster.merge(unaware)
+        #expect(members(roster) == [0, 1, 2])
+    }
+
+    @Test("an issuer that was restored from a backup does not repeat an admission that has ended")
+    func restoredIssuer() {
+        var (roster, restored) = (room(), room())
+        roster.admit(keys[3].nodeID, as: .member, by: keys[0], salt: 1)
+        _ = roster.resign(keys[3])
+        restored.admit(keys[3].nodeID, as: .member, by: keys[0], salt: 2)
+        roster.merge(restored)
+        #expect(members(roster) == [0, 1, 2, 3])
+    }
+
+    @Test("a chain of introductions admits a key whose inviters were all unknown")
+    func introduction() {
+        var (roster, unaware) = (room(), room())
+        for guest in 3...5 { roster.admit(keys[guest].nodeID, as: .member, by: keys[guest - 1]) }
+        let accepted = roster.chain(of: keys[5].nodeID).map { unaware.accept(introduction: $0) }
+        #expect(accepted == [false, false, true, true, true])
+        #expect(unaware.digest == roster.digest)
+    }
+
+    @Test("a key that has left or was removed can introduce nobody", arguments: [false, true])
+    func formerIssuer(isRemoved: Bool) throws {
+        var (roster, kept) = (room(), room())
+        if isRemoved { remove(1, by: 0, in: &roster) } else { _ = roster.resign(keys[1]) }
+        let digest = roster.digest
+        for subject in [3, 1] {
+            let issued = kept.admit(keys[subject].nodeID, as: .member, by: keys[1], renews: true)
+            let isAccepted = roster.accept(introduction: try #require(issued))
+            #expect(!isAccepted && roster.digest == digest)
+        }
+    }
+
+    @Test("an introduction with a forged signature changes nothing")
+    func forgedIntroduction() throws {
+        var (roster, copy) = (room(), room())
+        let issued = copy.admit(keys[3].nodeID, as: .member, by: keys[1])
+        var forged = try #require(issued)
+        forged.sign(as: keys[3], room: roster.secret.room)
+        let isAccepted = roster.accept(introduction: forged)
+        #expect(!isAccepted && roster.digest == room().digest)
     }
 
     @Test("nobody can announce another member's departure")
@@ -116,13 +170,26 @@ struct RosterTests {
 
     @Test("only an admission that knows of the removal brings a key back")
     func readmission() {
-        var roster = room()
+        var (roster, unaware) = (room(), room())
         remove(1, by: 0, in: &roster)
+        unaware.admit(keys[1].nodeID, as: .member, by: keys[2], renews: true)
+        roster.merge(unaware)
+        #expect(members(roster) == [0, 2])
         #expect(roster.admit(keys[1].nodeID, as: .member, by: keys[1]) == nil)
         roster.admit(keys[1].nodeID, as: .member, by: keys[2])
         #expect(members(roster) == [0, 1, 2])
         remove(1, by: 2, in: &roster)
         #expect(members(roster) == [0, 2])
+    }
+
+    @Test("a removed founder cannot certify itself again, but can be invited")
+    func removedFounder() {
+        var roster = room()
+        remove(0, by: 1, in: &roster)
+        #expect(roster.admit(keys[0].nodeID, as: .member, by: keys[0]) == nil)
+        #expect(members(roster) == [1, 2])
+        roster.admit(keys[0].nodeID, as: .member, by: keys[2])
+        #expect(members(roster) == [0, 1, 2])
     }
 
     @Test("the first removal closes an open roster")

@@ -45,7 +45,7 @@ private func fitted(_ bytes: [UInt8]) -> [UInt8] {
         datagram.replaceSubrange(2..<16, with: [type == .hello ? 3 : 1, 0, 1] + zeros(11))
     case .second, .third:
         datagram.replaceSubrange(2..<16, with: [1, 0, 1, 0, 0, 0, 1] + zeros(7))
-    case .inviteBeacon, .probe, .retry, .data, .beacon:
+    case .inviteBeacon, .probe, .retry, .data, .beacon, .introduction:
         break
     }
     return datagram

@@ -11,9 +11,10 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
     case beacon = 0x20
     case inviteBeacon = 0x21
     case probe = 0x22
+    case introduction = 0x23
 
     /// The version this code speaks.
-    package static let version: UInt8 = 15
+    package static let version: UInt8 = 16
 
     /// The type and protocol version of a handshake or discovery packet.
     ///
@@ -30,7 +31,7 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
     /// The exact length, nil for DATA.
     package var byteCount: Int? {
         switch self {
-        case .hello, .first: 192
+        case .hello, .first, .introduction: 192
         case .retry, .inviteBeacon, .probe: 64
         case .second: 168
         case .third: 208
@@ -97,7 +98,7 @@ package struct HandshakeHeader: Hashable, Sendable {
         let isHandshake: Bool
         switch type {
         case .hello, .retry, .first, .second, .third: isHandshake = true
-        case .data, .beacon, .inviteBeacon, .probe: isHandshake = false
+        case .data, .beacon, .inviteBeacon, .probe, .introduction: isHandshake = false
         }
         guard isHandshake, datagram.byteCount == type.byteCount else { throw .invalid(at: 0) }
         guard try reader.read(UInt8.self) == MessageType.version else { throw .invalid(at: 1) }

@@ -22,6 +22,8 @@ enum DiscoveryHint: Sendable {
     case member(SocketAddress, reference: UInt64)
     /// Somebody invites.
     case invite(InviteBeacon, SocketAddress)
+    /// A certificate from a node that has the room's first secret.
+    case introduction([UInt8])
 }
 
 /// Sealed beacons for members, invite beacons and probes for guests (`10-security.md` §8).
@@ -36,6 +38,8 @@ struct Discovery: Sendable {
     private var generator: SeededGenerator
     private var secrets: any SecretSource
     private var key: BeaconKey?
+    private var introductionKey: IntroductionKey?
+    private var introductions: [(address: SocketAddress, datagram: [UInt8])] = []
     private var room: RoomID?
     private var viewTag: UInt64 = 0
 
@@ -83,9 +87,12 @@ struct Discovery: Sendable {
     private static let inviteBurst: Int = 4
     /// The datagrams per second above which this node postpones its own beacons.
     private static let crowdedRate: Int = 40
+    /// Introductions that are sent at a time, which stays below a receiver's limit for one source.
+    private static let introductionBurst: Int = 16
 
     mutating func setRoom(_ secret: RoomSecret?, now: Instant) {
         key = secret.map(BeaconKey.init)
+        introductionKey = secret.map(IntroductionKey.init)
         room = secret?.room
         viewTag = 0
         hurry(now: now)
@@ -106,6 +113,14 @@ struct Discovery: Sendable {
 
     /// Sends a probe to each host from the data port, which opens a stateful firewall for the reply.
     mutating func probe(_ hosts: [SocketAddress]) { probeTargets = hosts }
+
+    /// Sends the end of a chain of certificates to a member, one in each datagram.
+    mutating func introduce(_ chain: [[UInt8]], to address: SocketAddress) {
+        guard let introductionKey else { return }
+        for certificate in chain.suffix(Self.introductionBurst) {
+            introductions.append((address, introductionKey.seal(certificate, from: &secrets)))
+        }
+    }
 
     /// How beacons of our room name `node`; zero outside a room.
     func reference(of node: NodeID) -> UInt64 {
@@ -150,6 +165,9 @@ struct Discovery: Sendable {
         }
         while let host = probeTargets.popLast() {
             batch.append(probe(announcement), to: .address(host))
+        }
+        for (address, datagram) in exchange(&introductions, with: []) {
+            batch.append(datagram, to: .address(address))
         }
         while let (address, invite) = replies.popLast() {
             batch.append(inviteBeacon(invite), to: .discoveryReply(address))
@@ -236,6 +254,12 @@ struct Discovery: Sendable {
             if probe.port != 0 { replies.append((source.with(port: probe.port), invite)) }
             nextInvite = min(nextInvite, max(now, (lastInvite ?? .zero) + Self.spacing))
             return nil
+        case .introduction:
+            guard let certificate = introductionKey?.open(datagram) else {
+                statistics.foreign += 1
+                return nil
+            }
+            return .introduction(certificate)
         case .hello, .retry, .first, .second, .third, .data, nil:
             statistics.malformed += 1
             return nil

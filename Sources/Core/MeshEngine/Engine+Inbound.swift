@@ -93,6 +93,8 @@ extension Engine {
                 events.append(.inviteBurned(slot: slot, reason))
             case .dialFailed(let dial, let failure):
                 dialFailed(dial, failure, now: now)
+            case .unlisted(let address):
+                introduceSelf(to: address)
             case .connection(let peer, let event):
                 receive(event, from: peer, now: now)
             case .violation:

@@ -42,6 +42,8 @@ extension Engine {
             )
         case .invite(let beacon, let address):
             dialInviter(at: address, beacon: beacon, now: now)
+        case .introduction(let certificate):
+            receiveIntroduction(certificate, now: now)
         }
     }
 

@@ -50,8 +50,12 @@ extension Engine {
     /// Takes the first roster; a founder, or any node in an open room, certifies itself.
     private mutating func start(with first: Roster, now: Instant) {
         var first: Roster = first
-        first.admit(process.nodeID, as: process.kind == .temporary ? .guest : .member, by: identity)
+        let kind: Certificate.Kind = process.kind == .temporary ? .guest : .member
+        if !first.departed.contains(process.nodeID) {
+            first.admit(process.nodeID, as: kind, by: identity)
+        }
         setRoster(first, now: now)
+        finishInterruptedDeparture(now: now)
     }
 
     /// Whether there is no room yet; then a life begins in which one may be entered.

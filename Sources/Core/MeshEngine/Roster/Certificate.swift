@@ -13,15 +13,17 @@ struct Certificate: Sendable {
         case guest
         /// A temporary key that is a member only as long as its issuer is.
         case program
-        /// Issued by the subject, which has left for good; it ends its admissions up to the serial.
+        /// Issued by the subject, which has left for good; it ends the admission that is its parent.
         case departure
     }
+
+    static let byteCount: Int = 137
 
     let subject: NodeID
     /// The ``id`` of the issuer's certificate; zero for a root, which its subject signs.
     let parent: Digest
     let kind: Kind
-    /// Above that of every earlier admission and removal of the subject.
+    /// Above that of every admission and removal of the subject that the issuer knew of.
     let serial: UInt32
     /// Orders certificates by age, so that old temporary keys can be forgotten.
     let ordinal: UInt32
@@ -61,12 +63,11 @@ struct Certificate: Sendable {
 
     var encoded: [UInt8] { fields + signature.bytes }
 
-    /// Whether this departure covers a certificate, which may be itself.
-    ///
-    /// A key whose departure was forgotten starts at serial 1 again, but with a higher ordinal.
-    func ends(_ other: Certificate) -> Bool {
-        subject == other.subject && other.serial <= serial && other.ordinal <= ordinal
-    }
+    /// A short form of the ``id``, by which a refusal names the certificate.
+    var fingerprint: UInt32 { UInt32(truncatingIfNeeded: id.words.0) }
+
+    /// Orders certificates by age, the same way on every node.
+    func isOlder(than other: Certificate) -> Bool { (ordinal, id) < (other.ordinal, other.id) }
 
     mutating func sign(as issuer: Identity, room: RoomID) {
         signature = issuer.sign(.roster, room: room, fields)

@@ -22,8 +22,9 @@ extension Engine {
     /// Certifies a guest that has used an invitation.
     mutating func admit(_ guest: NodeID, slot: UInt8, now: Instant) {
         guard var next = roster else { return }
+        let incarnation: UInt64? = endpoint.incarnation(of: guest)
         let kind: Certificate.Kind =
-            endpoint.kind(of: guest) != .temporary
+            incarnation.map(ProcessKind.init(incarnation:)) != .temporary
             ? .member : programSlots.contains(slot) ? .program : .guest
         guard
             let certificate = next.admit(
@@ -31,10 +32,28 @@ extension Engine {
                 as: kind,
                 by: identity,
                 renews: kind == .member,
+                salt: kind == .member ? UInt8(truncatingIfNeeded: incarnation ?? 0) : 0,
                 within: configuration.retention
             )
         else { return }
-        announce(certificate, in: next, now: now)
+        announce([certificate], in: next, now: now)
+        recordAddresses()
+    }
+
+    /// Sends this node's certificates to a member that has missed its admission.
+    mutating func introduceSelf(to address: SocketAddress) {
+        guard let roster, !roster.isOpen, address.relayed == nil else { return }
+        let chain: [Certificate] = roster.chain(of: process.nodeID).filter { $0.parent != .zero }
+        discovery.introduce(chain.map(\.encoded), to: address)
+    }
+
+    /// Takes a certificate from a node that could not connect without it.
+    mutating func receiveIntroduction(_ bytes: [UInt8], now: Instant) {
+        var reader: ByteReader = ByteReader(bytes.raw)
+        guard var next = roster, let certificate = try? Certificate(reading: &reader),
+            next.accept(introduction: certificate)
+        else { return }
+        announce([certificate], in: next, now: now)
         recordAddresses()
     }
 
@@ -47,13 +66,14 @@ extension Engine {
 
     /// Takes this node off the roster, as the first step of leaving for good.
     mutating func resign(now: Instant) {
-        guard var next = roster, let departure = next.resign(identity) else { return }
-        announce(departure, in: next, now: now)
+        guard var next = roster else { return }
+        let departures: [Certificate] = next.resign(identity)
+        if !departures.isEmpty { announce(departures, in: next, now: now) }
     }
 
-    private mutating func announce(_ certificate: Certificate, in next: Roster, now: Instant) {
+    private mutating func announce(_ certificates: [Certificate], in next: Roster, now: Instant) {
         setRoster(next, now: now)
-        let update: [UInt8] = [RosterExchange.updateType] + next.update(with: [certificate]).encoded
+        let update: [UInt8] = [RosterExchange.updateType] + next.update(with: certificates).encoded
         RosterExchange.send(update, to: peers, endpoint: &endpoint, now: now)
     }
 
@@ -94,6 +114,13 @@ extension Engine {
         setRoster(next, now: now)
         rosterExchange.note(update, from: peer, roster: next)
         if isFirst { joinView(via: link.process, now: now) }
+        finishInterruptedDeparture(now: now)
+    }
+
+    /// Ends the membership of a node that signed its departure, but stopped before it had left.
+    mutating func finishInterruptedDeparture(now: Instant) {
+        if case .leaving = membership { return }
+        if roster?.departed.contains(process.nodeID) == true { leftRoom(.evicted, now: now) }
     }
 
     mutating func remove(_ target: NodeID, request: RequestID, now: Instant) {
@@ -173,8 +200,10 @@ extension Engine {
         endpoint.setRoom(next.secret, fallback: isRotated ? next.firstSecret : nil, now: now)
         endpoint.setRoster(
             next.members,
-            revoked: next.revoked.union(next.departed),
-            serials: next.serials,
+            revoked: next.revocations,
+            credential: next.chain(of: process.nodeID).last.map {
+                Credential(serial: $0.serial, fingerprint: $0.fingerprint)
+            },
             isOpen: next.isOpen,
             now: now
         )

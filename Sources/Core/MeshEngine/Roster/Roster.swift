@@ -1,5 +1,6 @@
 import MeshConsensus
 package import MeshCrypto
+import MeshTransport
 package import MeshWire
 
 /// The keys that belong to a room, and the room's secrets.
@@ -23,6 +24,9 @@ package struct Roster: Sendable {
     /// Equal for rosters with equal removals; zero without any.
     private(set) var removalDigest: Digest = .zero
     private(set) var removals: [Removal] = []
+
+    /// A removal revokes a whole block of serials, and only an inviter that knows of it starts the next.
+    private static let serialBlock: UInt32 = 0xffff
 
     /// The subject of the only valid root; zero if any holder of the secret may make one.
     private let founder: NodeID
@@ -94,58 +98,115 @@ package struct Roster: Sendable {
 
     /// Certifies a key; returns `nil` if it cannot become a member, or is one and `renews` is `false`.
     ///
-    /// A renewal outlasts a departure that this copy has not heard of.
+    /// A renewal outlasts a departure that this copy has not heard of. A random `salt` keeps an
+    /// issuer that was restored from a backup from repeating a certificate that has ended since.
     @discardableResult
     mutating func admit(
         _ subject: NodeID,
         as kind: Certificate.Kind,
         by issuer: Identity,
         renews: Bool = false,
+        salt: UInt8 = 0,
         within limits: RetentionLimits = .standard
     ) -> Certificate? {
         guard renews || !members.contains(subject), certificates.count < limits.certificates else {
             return nil
         }
-        let new: Certificate = certify(
-            subject,
-            as: kind,
-            serial: (serials[subject] ?? 0) &+ 1,
-            by: issuer
+        let new: Certificate = sign(
+            Certificate(
+                subject: subject,
+                parent: admissions(of: issuer.nodeID).first?.id ?? .zero,
+                kind: kind,
+                serial: (serials[subject] ?? 0) &+ 1,
+                ordinal: nextOrdinal &+ UInt32(salt)
+            ),
+            as: issuer
         )
         return valid.contains(new.id) ? new : nil
     }
 
-    /// Records that a member leaves for good, and returns the proof for the others.
+    /// Records that a member leaves for good, and returns a departure for each of its admissions.
     ///
-    /// Returns `nil` for a temporary key and in an open room, where the list admits nobody for long.
-    mutating func resign(_ member: Identity) -> Certificate? {
+    /// Returns none for a temporary key and in an open room, where the list admits nobody for long.
+    mutating func resign(_ member: Identity) -> [Certificate] {
         let key: NodeID = member.nodeID
-        guard !isOpen, permanentMembers.contains(key) else { return nil }
-        return certify(key, as: .departure, serial: serials[key] ?? 0, by: member)
+        guard !isOpen, permanentMembers.contains(key) else { return [] }
+        return admissions(of: key).map { admission in
+            sign(
+                Certificate(
+                    subject: key,
+                    parent: admission.id,
+                    kind: .departure,
+                    serial: admission.serial,
+                    ordinal: nextOrdinal
+                ),
+                as: member
+            )
+        }
     }
 
-    private mutating func certify(
-        _ subject: NodeID,
-        as kind: Certificate.Kind,
-        serial: UInt32,
-        by issuer: Identity
-    ) -> Certificate {
-        let own: Certificate? = certificates.first {
-            $0.subject == issuer.nodeID && valid.contains($0.id)
-        }
-        var certificate: Certificate = Certificate(
-            subject: subject,
-            parent: own?.id ?? .zero,
-            kind: kind,
-            serial: serial,
-            ordinal: (certificates.map(\.ordinal).max() ?? 0) &+ 1
-        )
+    private var nextOrdinal: UInt32 { (certificates.map(\.ordinal).max() ?? 0) &+ 1 }
+
+    /// The valid certificates of a key.
+    private func admissions(of key: NodeID) -> [Certificate] {
+        certificates.filter { $0.subject == key && valid.contains($0.id) }
+    }
+
+    /// Signs a certificate and adds it.
+    private mutating func sign(_ unsigned: Certificate, as issuer: Identity) -> Certificate {
+        var certificate: Certificate = unsigned
         certificate.sign(as: issuer, room: secret.room)
         merge(update(with: [certificate]))
         return certificate
     }
 
+    /// A member's newest admission, after those of its inviters back to the root.
+    func chain(of key: NodeID) -> [Certificate] {
+        guard let newest = admissions(of: key).max(by: { $0.isOlder(than: $1) }) else { return [] }
+        return sequence(first: newest) { child in certificates.first { $0.id == child.parent } }
+            .reversed()
+    }
+
+    /// Adds a certificate from a node that is not connected, and returns whether it was new and valid.
+    ///
+    /// Its issuer must be a member now, so a key that has left cannot let anybody in this way.
+    mutating func accept(introduction new: Certificate) -> Bool {
+        guard !certificates.contains(where: { $0.id == new.id }),
+            let issuer = certificates.first(where: { $0.id == new.parent })?.subject,
+            members.contains(issuer)
+        else { return false }
+        var next: Roster = self
+        next.merge(update(with: [new]))
+        guard next.valid.contains(new.id) else { return false }
+        self = next
+        return true
+    }
+
+    /// What a refusal tells each key that was removed or has left.
+    var revocations: [NodeID: Revocation] {
+        let admissions: [NodeID: [Certificate]] = Dictionary(
+            grouping: certificates.filter { $0.kind != .departure },
+            by: \.subject
+        )
+        return Dictionary(
+            uniqueKeysWithValues: revoked.union(departed).sorted().map { key in
+                let ended: [Certificate] = admissions[key, default: []].sorted {
+                    $1.isOlder(than: $0)
+                }
+                return (
+                    key,
+                    Revocation(
+                        serial: removedSerial(of: key),
+                        fingerprints: ended.map(\.fingerprint)
+                    )
+                )
+            }
+        )
+    }
+
     /// Returns the removal of a key and its programs; those that it invited so far stay.
+    ///
+    /// It also revokes the key's admissions that this copy has not heard of.
     func removal(of subject: NodeID, by author: NodeID) -> RosterUpdate {
         let own: [Certificate] = certificates.filter {
             $0.subject == subject || $0.kind == .program && owners[$0.subject] == subject
@@ -155,7 +216,7 @@ package struct Roster: Sendable {
         var update: RosterUpdate = update(with: [])
         update.removals = [
             Removal(
-                target: Removal.Target(subject: subject, serial: serial ?? 1),
+                target: Removal.Target(subject: subject, serial: (serial ?? 1) | Self.serialBlock),
                 author: author,
                 kept: certificates.filter { issuers.contains($0.parent) }.map(\.id).sorted()
             )
@@ -184,7 +245,7 @@ package struct Roster: Sendable {
             let root: NodeID? = founder == .zero || founder == new.subject ? new.subject : nil
             guard certificates.count < RosterUpdate.certificateLimit,
                 let issuer = new.parent == .zero ? root : subjects[new.parent],
-                new.kind != .departure || new.subject == issuer,
+                new.kind != .departure || new.subject == issuer && new.parent != .zero,
                 new.isSigned(by: issuer, room: secret.room)
             else { continue }
             certificates.append(new)
@@ -209,16 +270,14 @@ package struct Roster: Sendable {
         let used: Set<NodeID> = used()
         let parents: Set<Digest> = Set(certificates.filter { $0.kind != .departure }.map(\.parent))
         func oldest(_ all: [Certificate], beyond limit: Int) -> [Certificate] {
-            all.sorted { ($0.ordinal, $0.id) < ($1.ordinal, $1.id) }.dropLast(limit)
+            all.sorted { $0.isOlder(than: $1) }.dropLast(limit)
         }
         let unused: [Certificate] = temporary.filter {
             !used.contains($0.subject) && !parents.contains($0.id)
         }
         var dropped: Set<Digest> = Set(oldest(unused, beyond: limits.temporaryKeys).map(\.id))
-        for departure in oldest(departures, beyond: limits.departures) {
-            let ended: [Digest] = certificates.filter(departure.ends).map(\.id)
-            if !ended.contains(where: parents.contains) { dropped.formUnion(ended) }
-        }
+        let ended: [Digest] = oldest(departures, beyond: limits.departures).map(\.parent)
+        dropped.formUnion(ended.filter { !parents.contains($0) })
         certificates.removeAll { dropped.contains($0.id) || dropped.contains($0.parent) }
         evaluate()
     }
@@ -242,14 +301,16 @@ package struct Roster: Sendable {
             .zero: (.zero, founder == .zero ? removals : [])
         ]
         (members, owners, valid) = ([], [:], [])
-        let departures: [Certificate] = certificates.filter { $0.kind == .departure }
+        let ended: Set<Digest> = Set(certificates.filter { $0.kind == .departure }.map(\.parent))
         var left: Set<NodeID> = []
         for certificate in certificates where certificate.kind != .departure {
             guard let issuer = authentic[certificate.parent],
                 issuer.revokers.allSatisfy({ $0.kept.contains(certificate.id) })
             else { continue }
+            // A founder chooses the serial of its own root, so no serial outlasts its removal.
+            let serial: UInt32 = certificate.parent == .zero ? 0 : certificate.serial
             var revokers: [Removal] = removals.filter {
-                $0.target.subject == certificate.subject && $0.target.serial >= certificate.serial
+                $0.target.subject == certificate.subject && $0.target.serial >= serial
             }
             if certificate.kind == .program {
                 revokers += issuer.revokers
@@ -257,7 +318,7 @@ package struct Roster: Sendable {
             }
             authentic[certificate.id] = (certificate.subject, revokers)
             guard revokers.isEmpty else { continue }
-            guard !departures.contains(where: { $0.ends(certificate) }) else {
+            guard !ended.contains(certificate.id) else {
                 left.insert(certificate.subject)
                 continue
             }

@@ -48,7 +48,9 @@ struct RosterUpdate: Sendable {
     var removals: [Removal]
 
     var encoded: [UInt8] {
-        var writer: ByteWriter = ByteWriter(capacity: 256 + 137 * certificates.count)
+        var writer: ByteWriter = ByteWriter(
+            capacity: 256 + Certificate.byteCount * certificates.count
+        )
         writer.write(Grant.encode(firstSecret) + Grant.encode(secret))
         writer.write(founder)
         writer.writeCount(certificates.count)

@@ -94,7 +94,7 @@ package struct Endpoint: ~Copyable {
         case .first: responder.receiveFirst(datagram, from: source, now: now)
         case .second: dialer.receiveSecond(datagram, from: source, now: now)
         case .third: responder.receiveThird(datagram, from: source, now: now)
-        case .beacon, .inviteBeacon, .probe, nil: context.statistics.malformed += 1
+        case .beacon, .inviteBeacon, .probe, .introduction, nil: context.statistics.malformed += 1
         }
         while remote.relayed == nil, let (bytes, source) = table.router.takeRelayed() {
             receive(bytes.raw, from: source, now: now)
@@ -217,16 +217,16 @@ package struct Endpoint: ~Copyable {
     /// Sets who may connect as a member; if `isOpen`, everybody with the room's secret.
     ///
     /// Any other process is held for two seconds in case a later call adds it. A revoked one is told so.
-    /// `serials` numbers the latest admission of this node and of each revoked one.
+    /// A refusal that does not cover this node's `credential` is taken to be out of date.
     package mutating func setRoster(
         _ allowed: Set<NodeID>,
-        revoked: Set<NodeID> = [],
-        serials: [NodeID: UInt32] = [:],
+        revoked: [NodeID: Revocation] = [:],
+        credential: Credential? = nil,
         isOpen: Bool,
         now: Instant
     ) {
         context.admission.setRoster(allowed, revoked: revoked, isOpen: isOpen)
-        context.admission.serials = serials
+        context.admission.credential = credential
         responder.releaseHeld(now: now)
         dialer.releaseHeld(now: now)
     }
@@ -382,9 +382,9 @@ package struct Endpoint: ~Copyable {
         }
     }
 
-    /// The kind of a process that has proved itself, even if it is not connected yet.
-    package func kind(of peer: NodeID) -> ProcessKind? {
-        table.peer(peer)?.allKeys.first.map { ProcessKind(incarnation: $0.incarnation) }
+    /// The incarnation of a process that has proved itself, even if it is not connected yet.
+    package func incarnation(of peer: NodeID) -> UInt64? {
+        table.peer(peer)?.allKeys.first?.incarnation
     }
 
     /// The smoothed round-trip time to the peer plus four deviations, once it is measured.

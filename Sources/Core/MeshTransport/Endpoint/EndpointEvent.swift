@@ -145,6 +145,8 @@ package enum EndpointEvent: Sendable {
     case wrongGuess(slot: UInt8, from: SocketAddress)
     /// A dial ended without a connection.
     case dialFailed(DialID, JoinFailure)
+    /// The member at an address may have missed this node's admission.
+    case unlisted(at: SocketAddress)
     /// Something happened on the lanes of a peer.
     case connection(NodeID, ConnectionEvent)
     /// A peer broke the protocol; `disconnected` follows.

@@ -248,6 +248,9 @@ final class Peer {
                 if let id = keys.dial { context.events.append(.dialFailed(id, .unconfirmed)) }
             } else if keys.resend.fire(now: now) {
                 context.sendProof(under: keys, now: now)
+                if keys.mode == .member, keys.resend.isLate, !isConnected {
+                    context.events.append(.unlisted(at: keys.path.remote))
+                }
             }
         }
     }

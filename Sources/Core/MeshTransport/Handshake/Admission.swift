@@ -13,9 +13,9 @@ struct Admission {
     private(set) var roomKeys: ModeKeys?
     /// The keys of the room's first secret, for members that have missed a rotation.
     private(set) var fallbackKeys: ModeKeys?
-    private(set) var revoked: Set<NodeID> = []
-    /// The number of each key's latest admission; a refusal names it, so that an outdated one shows.
-    var serials: [NodeID: UInt32] = [:]
+    private(set) var revoked: [NodeID: Revocation] = [:]
+    /// This node's newest certificate, if it has a valid one.
+    var credential: Credential?
     /// The addresses at which this node has reached itself.
     private(set) var ownAddresses: [SocketAddress] = []
     private var roster: Set<NodeID> = []
@@ -30,11 +30,13 @@ struct Admission {
         return true
     }
 
-    mutating func setRoster(_ allowed: Set<NodeID>, revoked: Set<NodeID>, isOpen: Bool) {
+    mutating func setRoster(_ allowed: Set<NodeID>, revoked: [NodeID: Revocation], isOpen: Bool) {
         (roster, self.revoked, self.isOpen) = (allowed, revoked, isOpen)
     }
 
     func lists(_ peer: NodeID) -> Bool { isOpen || roster.contains(peer) }
+
+    func isRevoked(_ peer: NodeID) -> Bool { revoked[peer] != nil }
 
     /// Keeps the room's keys out of swap, and returns whether all are locked.
     func lockSecrets() -> Bool {

@@ -43,7 +43,7 @@ final class Dialer {
         case .member(_, let name):
             // A beacon pays for one initiation, so that one uses the secret that every member has.
             // A removed node must not answer: it hears of its removal only when it dials itself.
-            let isRevoked: Bool = name.map(context.admission.revoked.contains) == true
+            let isRevoked: Bool = name.map(context.admission.isRevoked) == true
             let shared: ModeKeys? = isLimited && !isRevoked ? context.admission.fallbackKeys : nil
             (expected, keys) = (name, shared ?? context.admission.roomKeys)
             if let peer = name.flatMap(peers.connected) {
@@ -138,6 +138,7 @@ final class Dialer {
                 if until <= now { fail(dial, .unconfirmed, now: now) }
             } else if dial.resend.fire(now: now) {
                 transmit(dial)
+                if case .third = dial.phase, dial.resend.isLate { reportUnlisted(dial) }
             } else if dial.resend.end <= now {
                 fail(dial, dial.timeoutFailure, now: now)
             }
@@ -196,7 +197,7 @@ final class Dialer {
     private func beginFallback(of dial: Dial, now: Instant) {
         guard dial.mode == .member, let keys = context.admission.fallbackKeys,
             dial.keys?.psk !== keys.psk,
-            dial.expected.map(context.admission.revoked.contains) != true
+            dial.expected.map(context.admission.isRevoked) != true
         else { return }
         if let running = dials.first(where: { $0.id == dial.id && $0 !== dial }) {
             guard !running.isAnswered else { return }
@@ -256,6 +257,12 @@ final class Dialer {
         if dial.isAsked || failure == .refused(.evicted) {
             context.events.append(.dialFailed(dial.id, failure))
         }
+    }
+
+    /// Reports a responder that has the room's secret, but has not accepted this node's key.
+    private func reportUnlisted(_ dial: Dial) {
+        guard dial.mode == .member, dial.renewal == nil else { return }
+        context.events.append(.unlisted(at: dial.address))
     }
 
     private func drop(_ dial: Dial, now: Instant) {
@@ -368,12 +375,11 @@ final class Dialer {
         } else if case .close(let reason, let text)? = try? Frame(reading: &reader) {
             // Only a member that knows of this node's latest admission can say that it was removed.
             let isInformed: Bool =
-                isAllowed && UInt32(text) ?? 0 >= context.admission.serials[context.nodeID] ?? 0
-            fail(
-                dial,
-                reason != .evicted || isInformed ? JoinFailure(reason) : .unconfirmed,
-                now: now
-            )
+                isAllowed
+                && context.admission.credential.map(Revocation(text: text).covers) != false
+            let isOutdated: Bool = reason == .evicted && !isInformed
+            fail(dial, isOutdated ? .unconfirmed : JoinFailure(reason), now: now)
+            if isOutdated { reportUnlisted(dial) }
         } else if dial.mode == .member, !isAllowed {
             dial.phase = .held(proven, until: now + context.configuration.rosterHold)
         } else {

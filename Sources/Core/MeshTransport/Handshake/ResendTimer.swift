@@ -21,6 +21,9 @@ struct ResendTimer {
     /// When to look again.
     var deadline: Instant { next ?? end }
 
+    /// Whether at most one sending is left, so that loss alone is an unlikely cause of the silence.
+    var isLate: Bool { step >= offsets.count - 1 }
+
     /// Whether the bytes leave again now; counts the sending.
     mutating func fire(now: Instant) -> Bool {
         guard let next, next <= now else { return false }

@@ -220,7 +220,7 @@ final class Responder {
             }
             guard
                 keys.mode != .member || peers.isAllowed(node)
-                    || context.admission.revoked.contains(node)
+                    || context.admission.isRevoked(node)
             else {
                 due = nil
                 return entry.held = (message, mac, now + context.configuration.rosterHold)
@@ -253,9 +253,10 @@ final class Responder {
         )
         let proof: [UInt8] = accepted.authentication.encode()
         halfOpen.removeAll { $0 === entry }
-        let isRevoked: Bool = mode == .member && context.admission.revoked.contains(claim.nodeID)
+        let revocation: Revocation? =
+            mode == .member ? context.admission.revoked[claim.nodeID] : nil
         // A guest with a copy of this node's key is refused, and learns why from this node's proof.
-        let isRefused: Bool = isRevoked || claim.nodeID == context.nodeID
+        let isRefused: Bool = revocation != nil || claim.nodeID == context.nodeID
         let peer: Peer? = isRefused ? nil : peers.add(claim, at: entry.source, now: now)
         let keys = PairKeys(
             KeyBox(accepted.takeKeys()),
@@ -272,8 +273,7 @@ final class Responder {
             peer.addUnconfirmed(keys, now: now)
             keys.dial = dialer.yield(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
-            let serial: String = context.admission.serials[claim.nodeID]?.description ?? ""
-            keys.refusal = isRevoked ? (.evicted, serial) : (.roomFull, "")
+            keys.refusal = revocation.map { (.evicted, $0.text) } ?? (.roomFull, "")
             if refused.count >= 16 { context.release(refused.removeFirst(), now: now) }
             refused.append(keys)
         }
