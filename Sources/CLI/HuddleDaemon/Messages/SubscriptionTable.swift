@@ -107,7 +107,10 @@ actor SubscriptionTable: LoopActor {
                 start: loop.now
             )
             entries[entry.number] = entry
-            entry.task = Task { await self.serve(entry, in: session) }
+            // Without the preference, each message would wake the task on another thread first.
+            entry.task = Task(executorPreference: node.executor) { [lastNumber] in
+                await self.serve(lastNumber, in: session)
+            }
             if source.isLocal { openInbox(for: entry, in: session) }
             link.send(.response(tag, ["subscription": entry.number]))
             if !use.isAnnounced { announceLoss(in: entry.number) }
@@ -125,7 +128,8 @@ actor SubscriptionTable: LoopActor {
     }
 
     /// Pushes messages until the subscription ends; it goes on if a partition has only interrupted the session.
-    private func serve(_ entry: Entry, in first: Session) async {
+    private func serve(_ number: Int, in first: Session) async {
+        guard let entry = entries[number] else { return await sessions.leases.release(first) }
         var session: Session = first
         while true {
             let end: GroupSessionError? = await push(entry, in: session)
