@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 15.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 16.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "b3bae32f94099817ce7be8fd563c0589")
-        #expect(fingerprint(run.second) == "bc6498a7075b43dcc7e68574bfca8212")
-        #expect(fingerprint(run.third) == "9241a6936fd9017444ce7ad5bc15389d")
+        #expect(fingerprint(run.first) == "34c9420570e20054886f2625b2f0c158")
+        #expect(fingerprint(run.second) == "8f67f02b8419d8ba5beec37db98d4535")
+        #expect(fingerprint(run.third) == "f747eabd5d2006eac70867f646339ae4")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "dd9d655816160864ed0ce9ac4555ff66")
+        #expect(fingerprint(data) == "102f9e67c36cc5608bd8dc69a50c494a")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "920aebd5122bde8452158df986d6d79e")
+        #expect(fingerprint(hello) == "bc7d1db6921ac5a5c43abc29e00d4422")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "6b8f0180eee4cfc85204221edf83b2d5")
+        #expect(fingerprint(retry) == "fe04785e0a658221b0b4fcca0b988eaf")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "4bff0c7421cf55b7432727a016ad7ea5")
-        #expect(fingerprint(run.second) == "500d10b30b7b8f0095e635a79063010e")
-        #expect(fingerprint(run.third) == "3bd7d1d263cd03e94861a398004b367f")
+        #expect(fingerprint(run.first) == "7f871be9b84f1bc97f22f1a19780a0ea")
+        #expect(fingerprint(run.second) == "8f5d988764311af29645a5f23c0dee0b")
+        #expect(fingerprint(run.third) == "bd3ef83d3d3bd9dac75f5cadafe67070")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "5554be89c381b7d4f1c96af53cc76654")
+        #expect(fingerprint(data) == "667981acc3885110baf4aba25b43d920")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "faa56c14d2c1f1c179538cd0033cecec")
+        #expect(fingerprint(member) == "b421add66872d4966e13b052fd74092d")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "7071dab4e35e35227951bd4ec3e1367b")
+        #expect(fingerprint(joining) == "c6f1f52b53098dbf0705c299cff1e528")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.
