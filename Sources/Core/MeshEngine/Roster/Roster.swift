@@ -190,14 +190,14 @@ package struct Roster: Sendable {
         )
         return Dictionary(
             uniqueKeysWithValues: revoked.union(departed).sorted().map { key in
-                let ended: [Certificate] = admissions[key, default: []].sorted {
+                let known: [Certificate] = admissions[key, default: []].sorted {
                     $1.isOlder(than: $0)
                 }
                 return (
                     key,
                     Revocation(
                         serial: removedSerial(of: key),
-                        fingerprints: ended.map(\.fingerprint)
+                        fingerprints: known.map(\.fingerprint)
                     )
                 )
             }
