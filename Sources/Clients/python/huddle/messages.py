@@ -32,6 +32,10 @@ class Sender(NamedTuple):
     fingerprint: str
 
 
+#: A lookup takes a fraction of the time of building the tuple again for each message.
+_sender = lru_cache(maxsize=128)(Sender)
+
+
 class Message(NamedTuple):
     """A received message."""
 
@@ -124,7 +128,7 @@ class Subscription:
             self._confirm(deadline)
             self._connection.close()
             raise from_response(line["error"])
-        message = Message(line["payload"], Sender(line["from"], line["fingerprint"]))
+        message = Message(line["payload"], _sender(line["from"], line["fingerprint"]))
         self._current = (rest, "isAwaited" in line)
         return message
 

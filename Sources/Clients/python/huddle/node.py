@@ -14,7 +14,7 @@ from .connection import Connection, Line, default_path, deadline_after, encode
 from .errors import Disconnected, HuddleError, NotDelivered, Timeout
 from .locks import Lock
 from .messages import BATCH_LIMIT, MESSAGE_LIMIT, Lane, Receipt, Subscription, encode_publish
-from .outbox import Outbox, Route
+from .outbox import Outbox, cached_route
 from .values import Values
 
 
@@ -130,7 +130,7 @@ class Node:
         outbox = self._outbox
         if outbox is None or not outbox.is_usable:
             outbox = self._take_turn(self._open_outbox, deadline_after(self.timeout))
-        outbox.post(Route(channel, _names(to), session, lane), payload)
+        outbox.post(cached_route(channel, _names(to), session, lane), payload)
 
     def flush(self, timeout: float | None = None) -> None:
         """Waits until the posted messages are delivered, as `publish` would, and raises the first failure."""

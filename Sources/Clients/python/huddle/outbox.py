@@ -10,6 +10,7 @@ import sys
 import threading
 import time
 from contextlib import closing, suppress
+from functools import lru_cache
 from typing import NamedTuple
 
 from .connection import Connection, Line, deadline_after
@@ -29,6 +30,10 @@ class Route(NamedTuple):
     to: tuple[str, ...] | None
     session: str | None
     lane: str
+
+
+#: A lookup takes a fraction of the time of building the tuple again for each message.
+cached_route = lru_cache(maxsize=256)(Route)
 
 
 class Outbox:
