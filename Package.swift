@@ -314,7 +314,7 @@ let package = Package(
                 "MeshWire",
             ]
         ),
-        tests("ScenarioTests", ["MeshScenarios", "MeshSimulator"], files: ["Scenarios"]),
+        tests("ScenarioTests", ["MeshScenarios", "MeshSimulator"], files: ["Scenarios", "Scripts"]),
         tests("MeshStoreTests", ["MeshStore", "MeshContent", "MeshCrypto", "MeshWire"]),
         tests("MeshNetTests", ["MeshNet", "CLinux", "MeshWire"]),
         tests(

@@ -58,6 +58,7 @@ struct RegressionSeedTests {
             ("a joiner gives up after its promise, and votes on another side", .engine, 2_781_131),
             ("five views list a merged member that installs none of them", .engine, 2_783_669),
             ("a recipient leaves the room, and its sender never hears of it", .engine, 2_783_227),
+            ("a durable member crashes after signing its departure", .engine, 2_777_558),
         ]
     )
     func passes(fault: String, layer: SimulatedLayer, seed: UInt64) {
