@@ -155,7 +155,7 @@ struct Candidate: Sendable {
         let pause: Duration
         if !isVeto {
             guard tries < Self.tryLimit else { return .abandon }
-            pause = Self.pauseAfterRejection(&context)
+            pause = pauseAfterRejection(&context)
         } else if proposal.force == .primary, tries < Self.tryLimit {
             // The member may not have noticed that its leader is gone.
             pause = Timeout.vetoedAdoption
@@ -291,10 +291,17 @@ struct Candidate: Sendable {
     /// Returns how long to leave the field to rivals of a higher rank.
     ///
     /// A leader has none while its followers hear it, and takes no writes meanwhile, so its rank does not count.
-    private static func pauseAfterRejection(_ context: inout Context) -> Duration {
+    /// The slowest link counts once, but ranks multiply only a slack that is typical of the members:
+    /// one round trip that was measured across a pause would otherwise stall this process for long.
+    private func pauseAfterRejection(_ context: inout Context) -> Duration {
+        let slacks: [Duration] = proposal.members.map(\.process).filter { $0 != context.me }
+            .map { context.slack($0.tag) }.sorted()
+        let median: Duration = slacks.isEmpty ? .zero : slacks[slacks.count / 2]
+        let largest: Duration = context.peers.largestSlack
+        let typical: Duration = min(largest, median * 4 + Timeout.slackSpread)
         let rank: Int = context.isLeading ? 0 : context.rank
         return context.configuration.stagger * (rank + 1)
-            + context.peers.largestSlack / 2 * (min(rank, Timeout.slackRanks) + 1)
+            + largest / 2 + typical / 2 * min(rank, Timeout.slackRanks)
             + context.random.duration(in: .zero...Timeout.rejectionJitter)
     }
 

@@ -79,6 +79,8 @@ struct Timeout: Sendable {
     static let longestStagger: Duration = .milliseconds(60)
     /// The ranks that each add slack to a pause; with all 64, one slow link would make it minutes long.
     static let slackRanks: Int = 6
+    /// How far a link's slack may exceed a multiple of the median before it counts as an outlier.
+    static let slackSpread: Duration = .milliseconds(250)
     static let electionResend: Timeout = Timeout(12, over: 8)
     /// How long a pre-vote, a promise and the promise of a non-member are awaited from a silent peer.
     static let prevote: Duration = .milliseconds(80)
