@@ -4,6 +4,18 @@ import MeshWire
 ///
 /// Delay, loss and a lower rate each have two causes. The controller answers as if each were its own doing, looks
 /// whether the answer helped, and takes it back where it did not. Times are seconds, sizes bytes.
+///
+/// - Loss: it cuts the window in proportion to the loss rate, observes up to eight windows, and
+///   undoes the cut if the loss persists. Loss counts as random without that test only while the
+///   queue is nearly empty.
+/// - Competing flows: a slower link and a competing flow both leave a standing queue, so it
+///   doubles the window. If the rate grows by less than 15 %, the queue is its own.
+/// - Shallow buffers: a LAN's buffer may hold less than the target, and drops TCP's bursts rather
+///   than paced packets. Below a 4 ms round trip, a loss near the target cuts the window by a
+///   fifth. While competing, a nearly full buffer of under 24 packets counts as a loss.
+/// - Base delay: a new flow drains the queue after one second, so that it does not mistake
+///   another flow's queue for path delay.
+/// - Noise: the target grows by about four times the noise for files, and twelve for messages.
 struct Drift: Sendable {
     /// What the controller is about.
     enum Mode: Hashable, Sendable {

@@ -6,6 +6,10 @@ import MeshWire
 /// random. After significant loss, the detector paces just below the delivered rate for a trial. Loss
 /// that remains is the link's own, and the limit is lifted. If the loss ends, the limit stays and
 /// rises ever faster, until the loss returns or the policer is evidently gone.
+///
+/// Loss may also end by chance, so the steps are large and quick until two trials agree on the
+/// rate. The limit is lifted above four times the measured rate once the window no longer exceeds
+/// it, or 30 s after the last trial.
 struct PolicerDetector: Sendable {
     /// What the detector needs to know about the connection.
     struct Path {
