@@ -5,6 +5,9 @@ import Synchronization
 
 /// Converts the parts of a film that browsers ask for; those at one position share a run of ffmpeg.
 ///
+/// A run starts at the group's position, and pages read about 12 s ahead of it. The latest output
+/// is kept in memory; nothing is written to disk.
+///
 /// Its methods block the connection's thread, which also does the reading from ffmpeg.
 final class Converter: Sendable {
     private final class Run: Sendable {
