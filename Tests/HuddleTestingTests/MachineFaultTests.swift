@@ -66,6 +66,23 @@ struct MachineFaultTests {
         #expect(readers.map { $0.drain().count } == [1, 1])
     }
 
+    @Test("kill and a one-way partition give the same run as their older spellings")
+    func spellings() async throws {
+        func run(_ fault: @MainActor (TestRoom) async -> Void) async throws -> String {
+            let room = try await TestRoom(of: 3)
+            await fault(room)
+            await room.advance(3)
+            return "\(room.simulation.fingerprint)"
+        }
+        let killed = try await run { await $0.members[2].kill() }
+        let crashed = try await run { await $0.members[2].crash() }
+        let split = try await run { $0.network.partition(from: $0.members[0], to: $0.members[1]) }
+        let cut = try await run { $0.network.cut(from: $0.members[0], to: $0.members[1]) }
+        let calm = try await run { _ in }
+        #expect(killed == crashed && killed != calm)
+        #expect(split == cut && split != calm)
+    }
+
     @Test("the minority of a majority room refuses writes")
     func policy() async throws {
         let room = try await TestRoom(of: 3, policy: .majority)

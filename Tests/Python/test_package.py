@@ -60,6 +60,16 @@ def test_members_and_faults(mesh):
         mesh.impair("los 5%")
 
 
+def test_partition_and_cut_set_the_same_rule(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    for block in ada.partition, ada.cut:
+        block(bob, seconds=600)
+        rule, = ada.faults()
+        assert (rule["peer"], rule["direction"], rule.get("conditions")) == ("bob", "both", None)
+        assert rule["secondsLeft"] > 0
+        ada.clear_faults()
+
+
 def test_no_node(tmp_path):
     with pytest.raises(huddle.Disconnected, match="huddle up"):
         huddle.connect(tmp_path / "none")

@@ -88,7 +88,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         .init("drop INSTALL; at 2s", "no message was dropped"),
         .init("hold HB A->B; release; at 2s", "no message was held"),
         .init("drop HB; hold HB; at 1100ms", "no message was held"),
-        .init("crash D; crash D", "no running node to crash"),
+        .init("crash D; crash D", "no running node to kill"),
         .init("crash D; pause D for 1s", "no running node to pause"),
         .init("crash A,B,C,D; expect all conflicts none", "no node is running", isEngine: true),
         .init("expect D session s ended", "D is not in a room", isEngine: true),

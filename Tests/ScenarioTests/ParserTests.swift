@@ -17,14 +17,14 @@ import Testing
         Wrong(line: "at 5 A create", answer: "expected a time such as 40ms, found `5`"),
         Wrong(
             line: "E create",
-            answer: "expected a node, or one of expect, never, repeat, cut, heal, link, crash, "
+            answer: "expected a node, or one of expect, never, repeat, partition, heal, link, kill, "
                 + "restart, pause, move, clock, drop, hold, release, forge, replay, disk, "
                 + "firewall, unfirewall, icmp, found `E`"
         ),
         Wrong(
             line: "A invent",
             answer:
-                "expected a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, "
+                "expected a verb: create, join, leave, adopt, remove, put, add, cas, read, start, end, "
                 + "take, give, ack, send, state, delete, found `invent`"
         ),
         Wrong(line: "A delete", answer: "expected a key, found the end of the line"),

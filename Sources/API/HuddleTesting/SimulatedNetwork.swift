@@ -68,13 +68,18 @@ public struct SimulatedNetwork: Sendable {
     /// Drops everything that `sender` sends to `receiver`; the other direction keeps working.
     ///
     /// The two may still reach each other through a third participant.
-    public func cut(from sender: SimulatedParticipant, to receiver: SimulatedParticipant) {
+    public func partition(from sender: SimulatedParticipant, to receiver: SimulatedParticipant) {
         core.faults { faults in
             faults.partition = Partition(
                 groups: faults.partition.groups,
                 cuts: faults.partition.cuts + [.init(from: sender.index, to: receiver.index)]
             )
         }
+    }
+
+    /// The older spelling of ``partition(from:to:)``.
+    public func cut(from sender: SimulatedParticipant, to receiver: SimulatedParticipant) {
+        partition(from: sender, to: receiver)
     }
 
     /// Ends every partition and cut; loss and delay stay.

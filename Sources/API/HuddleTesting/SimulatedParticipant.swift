@@ -91,7 +91,10 @@ public final class SimulatedParticipant: Sendable {
     /// Ends the node without telling the room, like a process that is killed.
     ///
     /// Its own program sees its sessions end; the others find out by its silence.
-    public func crash() async { await halt(losingWrites: false) }
+    public func kill() async { await halt(losingWrites: false) }
+
+    /// The older spelling of ``kill()``.
+    public func crash() async { await kill() }
 
     /// Crashes the node, and loses the writes that its disk has not synced yet.
     public func cutPower() async { await halt(losingWrites: true) }

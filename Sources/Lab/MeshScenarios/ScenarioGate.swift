@@ -182,7 +182,7 @@ extension FaultAction {
     /// The node whose process must be running for the fault to count, and what happens to it.
     fileprivate var victim: (node: Int, verb: String)? {
         switch self {
-        case .crash(let node): (node, "crash")
+        case .crash(let node): (node, "kill")
         case .pause(let node, _): (node, "pause")
         default: nil
         }

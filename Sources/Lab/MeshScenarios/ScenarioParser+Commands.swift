@@ -33,7 +33,7 @@ extension ScenarioParser {
             return .leaveSession(try words.next("a session"))
         }
         if words.take("adopt") { return .adoptPrimary }
-        if words.take("kick") { return .kick(try process(&words)) }
+        if words.take("remove", formerly: "kick") { return .kick(try process(&words)) }
         if words.take("put") {
             let key = try words.next("a key")
             let value = try Self.payload("a value", &words)
@@ -63,8 +63,8 @@ extension ScenarioParser {
         }
         if let verb = try sessionVerb(&words) { return verb }
         throw words.expected(
-            "a verb: create, join, leave, adopt, kick, put, add, cas, read, start, end, take, give, "
-                + "ack, send, state, delete"
+            "a verb: create, join, leave, adopt, remove, put, add, cas, read, start, end, take, "
+                + "give, ack, send, state, delete"
         )
     }
 

@@ -5,18 +5,18 @@ import MeshWire
 // What happens to machines and links.
 extension ScenarioParser {
     static let networkWords =
-        "cut, heal, link, crash, restart, pause, move, clock, drop, hold, release, forge, replay, "
-        + "disk, firewall, unfirewall, icmp"
+        "partition, heal, link, kill, restart, pause, move, clock, drop, hold, release, forge, "
+        + "replay, disk, firewall, unfirewall, icmp"
 
     mutating func networkAction(
         _ words: inout ScenarioWords
     ) throws(ScenarioSyntaxError) -> Scenario.NetworkAction? {
-        if words.take("cut") { return try cut(&words) }
+        if words.take("partition", formerly: "cut") { return try cut(&words) }
         if words.take("heal") { return .faults([.heal]) }
         if words.take("link") {
             return .faults(try linkRule(&words).faults(among: scenario.nodes.indices))
         }
-        if words.take("crash") {
+        if words.take("kill", formerly: "crash") {
             return .faults(try nodes(&words).map(FaultAction.crash), try trigger(&words))
         }
         if words.take("restart") { return .faults(try nodes(&words).map(FaultAction.restart)) }
@@ -115,7 +115,7 @@ extension ScenarioParser {
         guard !words.isEmpty || sides.contains(where: { $0 != sides[0] }) else {
             throw ScenarioSyntaxError(
                 line: words.line,
-                reason: "this cut separates no nodes; write groups such as `A | B,C`"
+                reason: "this partition separates no nodes; write groups such as `A | B,C`"
             )
         }
         return .cut(groups)

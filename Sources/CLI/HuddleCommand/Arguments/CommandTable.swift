@@ -531,9 +531,9 @@ let commandTable: [CommandSpecification] = [
                 + "delay 20ms, rtt 40ms, jitter 5ms, duplicate 1%, reorder 2%, corrupt 1%, rate "
                 + "10Mbit/s, trace FILE, queue 25pkt, police 10Mbit/s burst 60kB, outage 5ms every 100ms, "
                 + "slot 1ms 4ms, mtu 1280B, down. The syntax of tc-netem also works.",
-            "Conditions affect outgoing packets only, and a cut affects both directions, unless "
-                + "--direction is given. Cuts apply first, and otherwise the newest rule that "
-                + "matches a packet. 'list' shows each rule's number, and its requested and "
+            "Conditions affect outgoing packets only, and a partition both directions, unless "
+                + "--direction is given. Partitions apply first, and otherwise the newest "
+                + "matching rule. 'list' shows each rule's number, and its requested and "
                 + "realized effects.",
             "PEER is a name, a fingerprint or its prefix, an address, or a port. A rule for a "
                 + "name or fingerprint follows that node to any address.",
@@ -541,14 +541,15 @@ let commandTable: [CommandSpecification] = [
         examples: [
             "huddle fault set 'loss 5% delay 20ms'",
             "huddle fault set 'rtt 100ms' --to bob --direction both --for 1min",
-            "huddle fault set --cut bob",
+            "huddle fault set --partition bob",
             "huddle fault clear",
         ],
         operandCount: 1...64,
         verbs: ["set", "remove", "clear", "list"],
         options: [
             .value("--to", "PEER", "affect only the link to this peer", repeatable: true),
-            .value("--cut", "PEER", "drop all packets to and from this peer", repeatable: true),
+            .value("--partition", "PEER", "drop all packets to and from PEER", repeatable: true),
+            .value("--cut", "PEER", "the same as --partition", repeatable: true, hidden: true),
             directionOption,
             .value("--for", "TIME", "remove the rule after this time, such as 30s"),
             jsonOption,

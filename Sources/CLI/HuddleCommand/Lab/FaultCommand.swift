@@ -46,11 +46,11 @@ enum FaultCommand {
     private static func request(_ invocation: Invocation) throws(Failure) -> Request {
         let verb: String = invocation.operands[0]
         let words: [String] = Array(invocation.operands.dropFirst())
-        let cuts: [String] = invocation.all("--cut")
+        let cuts: [String] = invocation.all("--partition") + invocation.all("--cut")
         if verb == "set" {
             guard !words.isEmpty || !cuts.isEmpty else {
                 throw .usage(
-                    "'huddle fault set' needs conditions such as 'loss 5% delay 20ms', or --cut PEER",
+                    "'huddle fault set' needs conditions such as 'loss 5% delay 20ms', or --partition PEER",
                     command: "fault"
                 )
             }
@@ -63,7 +63,7 @@ enum FaultCommand {
                 duration: invocation.value("--for")
             )
         }
-        let hasOptions: Bool = ["--to", "--cut", "--direction", "--for"].contains(
+        let hasOptions: Bool = ["--to", "--partition", "--cut", "--direction", "--for"].contains(
             where: invocation.has
         )
         if verb == "remove" {

@@ -156,19 +156,23 @@ class Node:
         self.request("fault.set", conditions=conditions, to=_names(to), direction=direction,
                      duration=None if seconds is None else f"{seconds:f}s")
 
-    def cut(self, peers: Peers, *, seconds: float | None = None) -> None:
-        """Drops all packets between this node and some members."""
+    def partition(self, peers: Peers, *, seconds: float | None = None) -> None:
+        """Drops all packets between this node and some members; other members can still relay them."""
         names = _names(peers)
         if not names:
             raise ValueError("there is no member to cut off")
         self.request("fault.set", cut=names, duration=None if seconds is None else f"{seconds:f}s")
+
+    def cut(self, peers: Peers, *, seconds: float | None = None) -> None:
+        """The older spelling of `partition`."""
+        self.partition(peers, seconds=seconds)
 
     def faults(self) -> list[Line]:
         """Returns the fault rules in force, with what each has done."""
         return list(self.request("fault.list")["active"])
 
     def clear_faults(self) -> None:
-        """Removes all conditions and cuts."""
+        """Removes all conditions and partitions."""
         self.request("fault.clear")
 
     def close(self) -> None:

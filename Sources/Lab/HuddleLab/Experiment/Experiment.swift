@@ -13,7 +13,7 @@ package struct Experiment: Sendable {
         var links: LinkSchedule = LinkSchedule()
     }
 
-    private enum Consistency: String, CaseIterable { case available, majority }
+    private enum Policy: String, CaseIterable { case available, majority }
     private enum TraceOffset: String, CaseIterable { case none, random }
 
     package static let byteLimit: Int = 1 << 20
@@ -99,9 +99,12 @@ package struct Experiment: Sendable {
         nodes = try NodeNames(fields.require("nodes"))
         timeline = try Timeline(fields["timeline"], nodes: nodes, duration: duration)
         if let room = fields["room"] {
-            let settings: Fields = try Fields(room, keys: ["consistency", "durable"])
-            requiresMajority =
-                try settings["consistency"]?.choice("consistency") == Consistency.majority
+            let settings: Fields = try Fields(
+                room,
+                keys: ["policy", "durable"],
+                aliases: ["consistency": "policy"]
+            )
+            requiresMajority = try settings["policy"]?.choice("policy") == Policy.majority
             isDurable = try settings["durable"]?.flag() ?? false
         }
         try readCells(links: fields["links"], matrix: fields["matrix"])

@@ -277,7 +277,7 @@ extension FaultAction {
             }
             self = .partition(Partition(groups: groups, cuts: cuts))
         case "heal" where rest.isEmpty: self = .heal
-        case "crash": self = .crash(try Self.node(words, count: 2))
+        case "kill", "crash": self = .crash(try Self.node(words, count: 2))
         case "restart": self = .restart(try Self.node(words, count: 2))
         case "leave": self = .leave(try Self.node(words, count: 2))
         case "pause":
@@ -359,7 +359,7 @@ extension FaultAction {
 
     private static func trouble(_ words: [String]) -> Trouble {
         Trouble(
-            reason: "invalid action `\(words.joined(separator: " "))`; examples: crash n0, "
+            reason: "invalid action `\(words.joined(separator: " "))`; examples: kill n0, "
                 + "restart n0, leave n0, pause n0 40ms, heal, partition n0,n1|n2 n0->n1, link "
                 + "n0->n1 loss 5%, conditions loss 5%"
         )
