@@ -3,6 +3,27 @@ import HuddleTesting
 import MeshWire
 
 /// Runs several daemons and their clients in virtual time, under faults that are drawn from a seed.
+///
+/// The daemons have no sockets, and their files are in a temporary folder. For a minute, links lose
+/// packets, and members are partitioned, paused, killed or stopped for up to 42 s, or leave and
+/// join again. In one seed in four, a member is up to 2.4 s away. One room in five has the
+/// `majority` policy, unless a policy is given. The ledger checks these rules:
+///
+/// - Order: the messages, chat lines, writes and fault rules of one connection take effect in their
+///   order, and at most once.
+/// - Outcomes: each request gets one response. Each member that was present for a line or a file is
+///   named once. A processed message has been read, a complete file has its bytes, and a publisher
+///   learns of each message that a subscriber has missed.
+/// - Gaps: a subscriber that misses a message gets `gap`, and a watcher ends with its node's
+///   values.
+/// - No shared fate: after the last fault, every member finds all others in the room's session
+///   within five minutes. A silent member delays a stream between two others by less than 10 s, or
+///   25 s beside a distant member, and one-shot sessions never fill the room.
+/// - Locks: no holder begins within a second of the end of another's lease, unless that one has
+///   released the lock. Tokens grow, and without a fault nobody loses a lock or a place in the
+///   queue.
+/// - Presence: the ephemeral values of a node that is down go within 15 s, and in the end all nodes
+///   have exactly those of the connected programs.
 package struct DaemonRun: Sendable {
     package struct Report: Sendable {
         package let seed: UInt64

@@ -2,6 +2,18 @@
 ///
 /// An observation is one reading of a node's state, one answer to a command, or one process or
 /// message that a fault hit.
+///
+/// - `expect` reads running nodes. An event, merge or view change still counts after its node was
+///   killed.
+/// - `never` reads a node after a step, or when a range or a wait ends. The node must have been
+///   told to create or join and must not be paused, and time must pass after the statement. `never
+///   answer` needs a result that arrived.
+/// - With `before` or `after`, `kill` and `pause` must hit each named node.
+///
+/// A node can be read only for what it has. Values, counters and hashes need a room, session facts
+/// need that session, and `relay C` needs C in the view. `same-hash` needs two replicas, and
+/// `views` needs time to have passed. A restarted node cannot show that a value is absent until it
+/// has applied the log on its disk.
 struct Evidence {
     /// The number of observations.
     private(set) var count: Int = 0

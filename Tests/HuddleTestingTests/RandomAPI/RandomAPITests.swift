@@ -2,6 +2,10 @@ import Foundation
 import HuddleTesting
 import Testing
 
+/// Cancels calls, reuses old handles, and leaves, rejoins, stops and releases nodes under faults.
+///
+/// Each call must end with a result that agrees with what the other nodes saw, and no node may stay
+/// alive. `GroupSession` calls that are made without a pause must take effect in their order.
 @Suite("The public API under a random workload")
 struct RandomAPITests {
     /// `HUDDLE_API_SEEDS=A..B` selects other seeds.

@@ -1,6 +1,16 @@
 import HuddleConsole
 
 /// What a run shows about the quantity in one expectation.
+///
+/// - A failover, rejoin, transfer, write or reliable message that does not finish took at least as
+///   long as it waited, with no upper limit. It fails a percentile that it could change, and may or
+///   may not add to `count`.
+/// - A message or write has no time if its node stops while it is in flight, or is down when it is
+///   due. In flight means at most 1 s longer than the slowest that succeeded.
+/// - A lost fast message counts in `fast.loss`, and has no time.
+/// - `reliable.missing` has no observation if no reliable message arrives or goes missing.
+/// - The final `state` metrics have none if no write is acknowledged or no replica is left, and
+///   `state.divergent` needs two replicas.
 struct Evidence {
     /// The number of messages, writes, replicas or views that were examined.
     private(set) var observations: Int = 0

@@ -1,6 +1,10 @@
 /// Derives `room.components` and `room.members` from the views of the running nodes.
 ///
 /// A view can be out of date. Where it contradicts what is known, a gauge has a range of values.
+///
+/// `room.members` is a range if a view lists a stopped node or lacks a working leader; a suspended
+/// node counts the members that it receives from. `room.components` is 0 to 1 if the running nodes
+/// are connected but none has a working leader.
 struct RoomGauges: Sendable {
     private(set) var samples: [Sample] = []
     private var running: Set<Int>
