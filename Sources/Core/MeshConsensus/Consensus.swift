@@ -148,7 +148,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Leaves gracefully; a leader hands over first.
     ///
-    /// Ends with `.left`, at the latest after 1 s and a few round trips.
+    /// Ends with `.left`, at the latest after 1.3 s and a few round trips.
     package mutating func leave(now: Instant) { at(now) { $0.leave(.requested) } }
 
     /// Removes a kicked process; only the leader acts on it, so every replica may call it.

@@ -350,7 +350,7 @@ struct Coordinator: Sendable {
         let successors: [ProcessID]? =
             election.isRunning ? nil : pipeline.leader?.successors(context)
         if running.tick(successors: successors, &context) {
-            hasLeftUnconfirmed = context.log.isMember
+            hasLeftUnconfirmed = context.log.isMember || !context.log.isViewCommitted
             end(with: .left(running.reason))
         } else {
             departure = running

@@ -17,7 +17,8 @@ struct Departure: Sendable {
         let age: Duration = context.now - since
         guard context.log.isMember else {
             // The view without this process is installed, and its commit needs this vote only briefly.
-            return context.log.isViewCommitted || age > context.timeout(.leaveCommit)
+            let wait: Duration = context.now - max(since, context.log.viewSince)
+            return context.log.isViewCommitted || wait > context.timeout(.leaveCommit)
         }
         guard age <= context.timeout(.leave) else { return true }
         guard context.now >= resendAt else { return false }
