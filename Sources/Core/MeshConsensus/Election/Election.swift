@@ -181,6 +181,7 @@ struct Election: Sendable {
         switch step {
         case nil, .wait: return []
         case .prepare:
+            observe(context.log.epoch)
             highestCounter = max(highestCounter, context.log.promised.counter) &+ 1
             promise(Epoch(counter: highestCounter, proposer: context.me.tag), &context)
             return [.stopCatchUp] + run(candidate?.prepare(&context), &context)
@@ -239,12 +240,14 @@ struct Election: Sendable {
             reply(to: process, &context)
             return false
         }
-        let isOutdated: Bool = !context.log.policy.mayPromise(epoch, promised: promised)
+        // A learner's log can be ahead of its promise, and epochs must not fall along a log.
+        let highest: Epoch = max(promised, context.log.epoch)
+        let isOutdated: Bool = !context.log.policy.mayPromise(epoch, promised: highest)
         let hasConsent: Bool =
             process.tag == context.log.epoch.proposer || prepare.proof.contains(context.log.epoch)
         guard !isOutdated, hasConsent || !status.hasLiveLeader else {
             context.send(
-                .reject(promised: promised, isVeto: !isOutdated),
+                .reject(promised: highest, isVeto: !isOutdated),
                 to: process,
                 epoch: epoch
             )
