@@ -287,10 +287,10 @@ struct Coordinator: Sendable {
             hasPromisedAway || membership.isChangeDue(now: now)
             || pipeline.leader?.needsNewView(context) == true
         guard !suspects.isEmpty || wantsChange && membership.mayChangeView(now: now) else { return }
-        // Without a quorum, an attempt would only raise the epoch.
+        // Without a quorum, an attempt would only raise the epoch, and put off a branch that is due.
         guard
             !context.log.needsMajority
-                || now >= election.campaignAt ?? .zero
+                || now >= election.campaignAt ?? .zero && !quorum.isBranchDue(context)
                     && Quorum.isPossible(with: Quorum.heard(context), context)
         else { return }
         propose(membership.proposal(after: view, without: suspects, context))

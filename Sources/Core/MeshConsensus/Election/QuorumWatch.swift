@@ -44,6 +44,11 @@ struct QuorumWatch: Sendable {
         survivorAt = min(survivorAt ?? time, time)
     }
 
+    /// Whether a suspended process only waits for its last promise to lapse before it starts a branch.
+    func isBranchDue(_ context: Context) -> Bool {
+        context.role == .suspended && survivorAt ?? .distantFuture <= context.now
+    }
+
     func deadline(promisedAt: Instant, _ context: Context) -> Instant {
         guard context.log.needsMajority else { return .distantFuture }
         switch context.role {
