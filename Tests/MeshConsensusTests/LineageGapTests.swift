@@ -42,6 +42,28 @@ struct LineageGapTests {
     }
 
     @Test(
+        "a merged branch does not hide the gap after the view that it set out from",
+        arguments: [25, 31]
+    )
+    func mergedSibling(start: UInt64) {
+        var room = history(1...50, newest: 4)
+        let first = history(1...3, newest: 3).views
+        let third = Epoch(counter: 3, proposer: 1)
+        room.views[0].parents.append(third)
+        let sibling = LineageView(
+            epoch: Epoch(counter: 48, proposer: 3),
+            index: start,
+            hash: .zero,
+            until: start,
+            parents: [third],
+            tags: []
+        )
+        room.views = first + [sibling] + room.views
+        room.views[2].until = 30
+        #expect(Fork(room, history(1...22, fork: 20, newest: 22)) == .unknown)
+    }
+
+    @Test(
         "the fork is found after any number of views, also if the absent node missed its last ones"
     )
     func fork() {

@@ -107,7 +107,13 @@ extension Lineage {
 
     /// Whether the history shows how it went on after a view, rather than a gap.
     func showsSuccessor(of epoch: Epoch) -> Bool {
-        let children: [LineageView] = views.filter { $0.parents.contains(epoch) }
+        var children: [LineageView] = views.filter { $0.parents.contains(epoch) }
+        // A branch that was merged says nothing of how the history left one of its own views.
+        if views.contains(where: { $0.epoch == epoch && $0.isOwn }),
+            children.contains(where: \.isOwn)
+        {
+            children.removeAll { !$0.isOwn }
+        }
         return children.isEmpty
             || children.contains { $0.gap == nil || $0.index &- 1 == until(epoch) }
     }
