@@ -3,6 +3,7 @@ import Huddle
 import HuddleControl
 import HuddleTesting
 import MeshCrypto
+import MeshEngine
 import MeshStore
 import MeshWire
 
@@ -165,6 +166,19 @@ final class Machine {
             inside = await session.participants.map(\.node)
         }
         return Set(await members().filter(\.value).keys).subtracting(inside)
+    }
+
+    /// The machines whose processes are not in its node's view, while that lacks the quorum to add them.
+    func unknownProcesses(among machines: [Machine]) async -> Set<NodeID> {
+        guard await node?.room?.view?.isUsable == false, let view = await node?.status.view else {
+            return []
+        }
+        var unseen: Set<NodeID> = []
+        for machine in machines {
+            guard let process = await machine.node?.status.process else { continue }
+            if !view.members.contains(process) { unseen.insert(machine.key) }
+        }
+        return unseen
     }
 
     /// Whether it is in the room, and finds all machines present in the room's shared session.

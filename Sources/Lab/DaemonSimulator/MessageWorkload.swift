@@ -126,7 +126,10 @@ final class MessageWorkload: Workload {
         unanswered.removeAll { $0.isAnswered || !$0.program.isActive }
         for batch in unanswered where ledger.now - batch.time > haltLimit {
             let publisher: Machine = batch.program.stay.machine
-            let calm: [Machine] = machines.filter { $0.stay != nil && $0.calmFrom <= batch.time }
+            let unseen: Set<NodeID> = await publisher.unknownProcesses(among: machines)
+            let calm: [Machine] = machines.filter {
+                $0.stay != nil && $0.calmFrom <= batch.time && !unseen.contains($0.key)
+            }
             let readers: [Subscriber] = subscribers.filter {
                 $0.topic == batch.topic && $0.program.stay.machine !== publisher
             }
