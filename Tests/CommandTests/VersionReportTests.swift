@@ -26,7 +26,7 @@ struct VersionReportTests {
         #expect(report.hasSuffix("exit 1\n"))
         let log = try home.shell("cat state/huddle/node.log")
         for text in [report, try home.run("status").output, log] {
-            let mentions = text.ranges(of: "protocol version 99; this node uses version 16")
+            let mentions = text.ranges(of: "protocol version 99; this node uses version 17")
             #expect(mentions.count == 1, "\(text)")
         }
     }

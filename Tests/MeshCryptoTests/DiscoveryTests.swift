@@ -20,7 +20,7 @@ struct DiscoveryTests {
         var source = SeededSecrets(seed: 8)
         let datagram = Self.key.seal(Self.beacon, from: &source)
         #expect(datagram.count == 96)
-        #expect(datagram[..<8] == [0x20, 16, 0, 0, 0, 0, 0, 0])
+        #expect(datagram[..<8] == [0x20, 17, 0, 0, 0, 0, 0, 0])
         let opened = Self.key.open(datagram.raw)
         #expect(opened == Self.beacon)
         let again = Self.key.seal(Self.beacon, from: &source)
@@ -94,15 +94,15 @@ struct DiscoveryTests {
     func inviteBeacon(beacon: InviteBeacon) throws {
         let bytes = beacon.encode()
         let expected: [UInt8] =
-            [0x21, 16, 1, 0, 0, 0, 0, 0] + fill(0x33, 16)
+            [0x21, 17, 1, 0, 0, 0, 0, 0] + fill(0x33, 16)
             + [beacon.slot, beacon.mode.rawValue] + [
                 UInt8(beacon.port & 255), UInt8(beacon.port >> 8),
             ]
             + fill(0, 36)
         #expect(bytes == expected)
         #expect(try InviteBeacon(bytes: bytes) == beacon)
-        #expect(InviteBeacon.version(bytes: bytes) == 16)
-        for offset in Array(0..<8) + Array(28..<64) {
+        #expect(InviteBeacon.version(bytes: bytes) == 17)
+        for offset in [0, 1] + Array(3..<8) {
             var damaged = bytes
             damaged[offset] ^= 0x40
             #expect(throws: WireError.self, "byte \(offset)") {
@@ -140,9 +140,9 @@ struct DiscoveryTests {
     func probe() throws {
         let probe = InviteProbe(nonce: KnownRun.clientNonce)
         let bytes = probe.encode()
-        #expect(bytes == [0x22, 16, 0, 0, 0, 0, 0, 0] + fill(0x44, 16) + fill(0, 40))
+        #expect(bytes == [0x22, 17, 0, 0, 0, 0, 0, 0] + fill(0x44, 16) + fill(0, 40))
         #expect(try InviteProbe(bytes: bytes) == probe)
-        for offset in Array(0..<8) + Array(27..<64) {
+        for offset in 0..<8 {
             var damaged = bytes
             damaged[offset] ^= 2
             #expect(throws: WireError.self) { _ = try InviteProbe(damaged.raw) }

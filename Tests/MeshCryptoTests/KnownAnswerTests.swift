@@ -104,19 +104,19 @@ struct KnownAnswerTests {
 
     // MARK: Whole runs
 
-    // These fingerprints depend on the version byte, and record this implementation's output for version 16.
+    // These fingerprints depend on the version byte, and record this implementation's output for version 17.
 
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "34c9420570e20054886f2625b2f0c158")
-        #expect(fingerprint(run.second) == "8f67f02b8419d8ba5beec37db98d4535")
-        #expect(fingerprint(run.third) == "f747eabd5d2006eac70867f646339ae4")
+        #expect(fingerprint(run.first) == "2b96f0532adb6a6ce171ebb3a2b98a38")
+        #expect(fingerprint(run.second) == "2a55ef1f1d86062e780b2baee1ee0467")
+        #expect(fingerprint(run.third) == "709a0105f65d558c2cab257d94bc57fb")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "102f9e67c36cc5608bd8dc69a50c494a")
+        #expect(fingerprint(data) == "4d4a207fd33a47fec7da4dbf417c4179")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "bc7d1db6921ac5a5c43abc29e00d4422")
+        #expect(fingerprint(hello) == "bc46b2c1c96c0769506cbae8fa5c9046")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "fe04785e0a658221b0b4fcca0b988eaf")
+        #expect(fingerprint(retry) == "01ffa018b25a7fe3b989263c54fc77f0")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "7f871be9b84f1bc97f22f1a19780a0ea")
-        #expect(fingerprint(run.second) == "8f5d988764311af29645a5f23c0dee0b")
-        #expect(fingerprint(run.third) == "bd3ef83d3d3bd9dac75f5cadafe67070")
+        #expect(fingerprint(run.first) == "74618bff73bb164dd5b0e8365342e4a0")
+        #expect(fingerprint(run.second) == "9d4944e7bd9f101de0d8d7e8e9f182e6")
+        #expect(fingerprint(run.third) == "cd0e5c3c74e48724a5de3b2e3a479fdc")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "667981acc3885110baf4aba25b43d920")
+        #expect(fingerprint(data) == "85bbadc949236dce822ed44882425a40")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "b421add66872d4966e13b052fd74092d")
+        #expect(fingerprint(member) == "d9a9aa2b9b7a2514c1c9f90636e02715")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "c6f1f52b53098dbf0705c299cff1e528")
+        #expect(fingerprint(joining) == "beaa1c204cf1bc9d76dc44550cee8fd0")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

@@ -109,11 +109,14 @@ struct MutationTests {
             #expect(retry == nil)
             if let message = try? InviteBeacon(bytes: bytes) {
                 parsed += 1
-                #expect(message.encode() == bytes)
+                // Other flags and the last bytes are left to later versions.
+                var known = Array(bytes[..<28]) + fill(0, 36)
+                known[2] &= 1
+                #expect(message.encode() == known)
             }
             if let message = try? InviteProbe(bytes: bytes) {
                 parsed += 1
-                #expect(message.encode() == bytes)
+                #expect(message.encode() == Array(bytes[..<27]) + fill(0, 37))
             }
             let hasMac = Mac1.isValid(bytes.raw, key: keys.mac1Key)
             #expect(!hasMac)

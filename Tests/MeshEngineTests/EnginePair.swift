@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshMessaging
@@ -31,6 +32,8 @@ final class EngineWorld {
     var network: VirtualNetwork<(from: SocketAddress, to: Int, bytes: [UInt8])>
     /// The person behind every node, if any.
     private let person: Identity?
+    /// Whether the nodes have disks, whose writes succeed at once.
+    private let isDurable: Bool
     /// The part of datagrams that the network loses.
     var loss = 0.0 {
         didSet {
@@ -49,15 +52,17 @@ final class EngineWorld {
         nodes count: Int,
         seed: UInt64 = 1,
         delay: Duration = .milliseconds(1),
-        person: Identity? = nil
+        person: Identity? = nil,
+        isDurable: Bool = false
     ) {
         self.person = person
+        self.isDurable = isDurable
         network = VirtualNetwork(seed: seed, start: .zero + .seconds(1), isOrdered: true)
         network.latency = delay
         for number in 0..<count { addNode(number, seed: seed) }
     }
 
-    func addNode(_ number: Int, seed: UInt64) {
+    func addNode(_ number: Int, seed: UInt64, features: FeatureSet = .current) {
         var secrets = SeededSecrets(seed: seed &* 1000 &+ UInt64(number))
         let identity = Identity(from: &secrets)
         let address: SocketAddress = SocketAddress(node: nodes.count)
@@ -68,6 +73,8 @@ final class EngineWorld {
             dataPort: address.port
         )
         configuration.person = person
+        configuration.features = features
+        if isDurable { configuration.kind = .durable(store: 0) }
         configuration.unixOrigin = 1_700_000_000
         let engine = Engine(
             configuration: configuration,
@@ -77,6 +84,21 @@ final class EngineWorld {
         )
         nodes.append(Node(engine: engine, address: address))
         drive(nodes.count - 1)
+    }
+
+    /// Kills a node's process, and starts another with its identity that is in no room.
+    func restart(_ index: Int, features: FeatureSet, seed: UInt64 = 1) {
+        var keys = SeededSecrets(seed: seed &* 1000 &+ UInt64(index))
+        var secrets = SeededSecrets(seed: UInt64(sent.count) << 8 | UInt64(index))
+        var configuration = nodes[index].engine.configuration
+        (configuration.incarnation, configuration.features) = (secrets.word(), features)
+        let engine = Engine(
+            configuration: configuration,
+            identity: Identity(from: &keys),
+            secrets: secrets,
+            now: now
+        )
+        nodes[index] = Node(engine: engine, address: nodes[index].address)
     }
 
     /// Steps 4 and 5 of the loop.
@@ -104,9 +126,10 @@ final class EngineWorld {
         for report in node.readers.consume(events, now: now) {
             command(index, .messaging(.report(report)))
         }
+        for case .store(let write) in events { command(index, .stored(write.id, isStored: true)) }
     }
 
-    func command(_ index: Int, _ command: Command) {
+    func command(_ index: Int, _ command: MeshEngine.Command) {
         nodes[index].engine.handle(.command(command), now: now)
         drive(index)
     }
@@ -162,8 +185,12 @@ final class EngineWorld {
 
 extension EngineWorld {
     /// Engines that are members of one room.
-    static func room(_ count: Int, person: Identity? = nil) throws -> EngineWorld {
-        let world = EngineWorld(nodes: count, person: person)
+    static func room(
+        _ count: Int,
+        person: Identity? = nil,
+        isDurable: Bool = false
+    ) throws -> EngineWorld {
+        let world = EngineWorld(nodes: count, person: person, isDurable: isDurable)
         world.command(0, .createRoom(1, name: "den"))
         #expect(world.run { world.joined(0, 1) })
         for index in 1..<count {

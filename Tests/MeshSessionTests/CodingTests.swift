@@ -59,6 +59,7 @@ import Testing
             .putEphemeral(key: "k", expected: .version(position), value: [1]),
             .removeEphemeral(owner: participant, key: "k"), .requestLock(name: "k", number: .max),
             .releaseLock(number: 7), .expireLocks(absentSince: position),
+            .raiseLevel(FeatureLevel(number: 1), view: position.epoch),
             .acknowledgeConflict(.value, key: "k"), .acknowledgeConflict(.ending, key: ""),
         ] + playback.map { .playback(PlaybackTests.operation($0, at: 5)) }
 
@@ -137,7 +138,7 @@ import Testing
     @Test("the numbers of the commands are those of the table — 30-consensus §12") func numbers() {
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
-            numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x2d)
+            numbers == [0x01, 0x04] + Array(0x10...0x1b) + Array(0x20...0x2d)
                 + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))

@@ -119,6 +119,13 @@ import Testing
         row(.requestLock(name: "k", number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
         row(.releaseLock(number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
         row(.expireLocks(absentSince: .zero), noSession: .refused(.notLeader), .refused(.notLeader), .refused(.notLeader), .accepted),
+        row(
+            .raiseLevel(.base, view: Bench().last.epoch),
+            noSession: .refused(.notLeader),
+            .refused(.notLeader),
+            .refused(.notLeader),
+            .accepted
+        ),
         row(.playback(PlaybackTests.film), .refused(.notJoined), .accepted, .accepted),
         row(
             .acknowledgeConflict(.value, key: "k"),

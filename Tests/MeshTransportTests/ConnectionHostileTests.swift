@@ -143,6 +143,23 @@ struct ConnectionHostileTests {
         #expect(thrown == attack.violation)
     }
 
+    @Test("frames, settings and machines of a later version are skipped")
+    func laterVersion() throws {
+        let connection = Self.connection()
+        let frames: [Frame] = [
+            .unknown(type: 0x80, [1, 2, 3]), .settings([Setting(99, 1)]),
+            .control(machine: 99, [1]), .message(MessageHeader(channel: 0, sequence: 0), [7]),
+        ]
+        var content: [UInt8] = []
+        for frame in frames { frame.encode(into: &content) }
+        try connection.receive(content.raw, space: 1, number: 0, now: Self.start)
+        var received: [[UInt8]] = []
+        while let event = connection.nextEvent() {
+            if case .received(let message) = event { received.append(message.bytes) }
+        }
+        #expect(received == [[7]])
+    }
+
     static let start = Instant(nanoseconds: 1_000_000_000)
 
     static func connection() -> Connection {

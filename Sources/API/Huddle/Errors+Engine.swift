@@ -1,6 +1,7 @@
 import MeshMessaging
 import MeshConsensus
-import MeshEngine
+import MeshCrypto
+package import MeshEngine
 import MeshSession
 import MeshTransport
 import MeshWire
@@ -8,10 +9,11 @@ import MeshWire
 // What the engine and the room say, in the words of the public errors.
 
 extension HuddleError {
-    init(_ failure: AdmissionFailure) {
+    package init(_ failure: AdmissionFailure) {
         let error = JoinError(failure)
         self.init(
-            error == .busy ? .alreadyInRoom : .system,
+            error == .busy
+                ? .alreadyInRoom : error.requiredVersion == nil ? .system : .upgradeNeeded,
             error.description,
             hint: error.hint,
             commandHint: error.commandHint
@@ -118,6 +120,8 @@ extension JoinError {
         case .ownInvite, .duplicateIdentity: self = .ownInvite
         case .notAdmitted: self = .notAdmitted
         case .evicted: self = .evicted
+        case .outdated(let level):
+            self = .incompatible(theirs: Int(level.number) << 8 | Int(MessageType.version))
         }
     }
 }

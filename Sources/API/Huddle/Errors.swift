@@ -47,6 +47,8 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let keyFile = Kind(code: "keyFile")
         /// A stored room cannot be read.
         public static let roomFile = Kind(code: "roomFile")
+        /// The room needs a later version of Huddle.
+        public static let upgradeNeeded: Kind = Kind(code: "upgradeNeeded")
         /// The system refused a call.
         public static let system = Kind(code: "system")
     }
@@ -95,7 +97,9 @@ public enum JoinError: Error, Hashable, Sendable {
     case notFound
     /// Somebody answered and did not confirm: the code is wrong, used or expired.
     case unconfirmed
-    /// The other side speaks another version.
+    /// The other side speaks another protocol version, or its room needs a later version of Huddle.
+    ///
+    /// The low byte of `theirs` is the protocol version; see also ``requiredVersion``.
     case incompatible(theirs: Int)
     /// The room has all the members it can have.
     case roomFull
@@ -116,6 +120,12 @@ public enum JoinError: Error, Hashable, Sendable {
 }
 
 extension JoinError: CustomStringConvertible {
+    /// The version of Huddle that the room needs, such as "1.2", if this one is too old for it.
+    public var requiredVersion: String? {
+        guard case .incompatible(let theirs) = self, theirs > 0xff else { return nil }
+        return FeatureLevel(number: UInt8(clamping: theirs >> 8)).version
+    }
+
     /// One sentence that a user can act on, with no stop.
     public var description: String {
         switch self {
@@ -125,7 +135,8 @@ extension JoinError: CustomStringConvertible {
         case .unconfirmed:
             "the code was not accepted: it is wrong, already used or expired, or the answer was lost"
         case .incompatible(let theirs):
-            "the peer uses protocol version \(theirs); this node uses version \(MessageType.version)"
+            requiredVersion.map { "the room needs Huddle \($0) or later" }
+                ?? "the peer uses protocol version \(theirs); this node uses version \(MessageType.version)"
         case .roomFull: "the room is full: the limit is \(Limits.members) members"
         case .unreachable(let address): "no response from \(address)"
         case .identityChanged(let name): "the identity key of '\(name)' has changed"
@@ -150,7 +161,8 @@ extension JoinError: CustomStringConvertible {
             "check that the invitation is still open; if multicast is blocked, use the link. "
                 + Self.firewallHint
         case .unconfirmed: "check the code and try again, or ask a member for a new invitation"
-        case .incompatible: "install the same version of Huddle on both machines"
+        case .incompatible where requiredVersion != nil: "upgrade Huddle on this machine"
+        case .incompatible: "upgrade the older Huddle; any two 1.x versions work together"
         case .roomFull: "a member must leave first"
         case .unreachable:
             "check the address, and that the invitation is still open. " + Self.firewallHint

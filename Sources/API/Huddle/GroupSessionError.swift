@@ -132,6 +132,7 @@ extension GroupSessionError {
             case .duplicateIdentity: .duplicateIdentity
             case .removed, .evicted: .removed(by: nil, note: nil)
             case .leaving, .full: .roomLeft
+            case .outdated: .upgradeNeeded
             }
     }
 

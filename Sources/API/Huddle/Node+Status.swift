@@ -12,6 +12,12 @@ extension Node {
     /// The engine's state in figures.
     package var status: EngineStatus { driver.engine.status }
 
+    var features: FeatureSet { driver.engine.configuration.features }
+
+    package var supportedLevel: FeatureLevel { features.level }
+
+    package var levelStatus: LevelStatus? { driver.engine.levelStatus }
+
     /// Whether the node is in no room because a member removed it.
     package var isEvicted: Bool { lifeCycle.phase == .left(.evicted) }
 

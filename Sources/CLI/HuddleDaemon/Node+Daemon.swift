@@ -12,6 +12,7 @@ extension Node {
     }
 
     func requireRoom() throws(HuddleError) -> Room {
+        if case .outdated(let level)? = roomExit { throw HuddleError(.outdated(needs: level)) }
         guard let room else { throw rejection?.error ?? .noRoom }
         return room
     }
@@ -57,6 +58,7 @@ extension RoomExit {
         case .removed: "the room removed this node"
         case .evicted: LogEvent.evicted
         case .full: "the room is full"
+        case .outdated(let level): HuddleError(.outdated(needs: level)).description
         case .duplicateIdentity:
             "another machine uses this node's identity: \(NodeLog.cloneAdvice)"
         }

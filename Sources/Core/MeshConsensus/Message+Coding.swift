@@ -135,6 +135,8 @@ extension MessageHeader: WireValue {
         guard flags & ~Self.known == 0 else { throw .reserved(at: 2) }
         (sender, receiver, epoch) = try (reader.take(), reader.take(), reader.take())
         roomTag = try UInt64(reader.read(UInt32.self)) | UInt64(reader.read(UInt16.self)) << 32
+        if flags & Self.extended != 0 { try reader.skipExtensions() }
+        flags &= ~Self.extended
     }
 }
 

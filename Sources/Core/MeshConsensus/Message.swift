@@ -24,8 +24,10 @@ struct MessageHeader: Hashable, Sendable {
     static let forced: UInt16 = 4
     /// The sender's disk may have lost something that it had promised or acknowledged.
     static let stale: UInt16 = 8
+    /// A blob follows the header, with fields of a later version that a receiver may skip.
+    static let extended: UInt16 = 16
     /// All flags that this version defines.
-    static let known: UInt16 = 0xff00 | forwarded | elided | forced | stale
+    static let known: UInt16 = 0xff00 | forwarded | elided | forced | stale | extended
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
 

@@ -175,6 +175,7 @@ struct Replica: Sendable {
 ///
 /// version u8 (1) · genesis 32 · applied 24 · hash 32 · primaryEnd 24 · view · lineage · tombstones ·
 /// estranged · origins · unconfirmed · machine as a blob of u32 length · absences, if any.
+/// In version 2, a blob of extensions follows the first byte.
 extension Replica {
     func snapshot(genesis: Digest) -> [UInt8] {
         var writer = ByteWriter(capacity: 4096)
@@ -191,7 +192,8 @@ extension Replica {
     init(restoring bytes: [UInt8], machine: any StateMachine, genesis: Digest) throws(WireError) {
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
-        guard version == 1 else { throw .unknownType(version, at: 0) }
+        guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
+        if version == 2 { try reader.skipExtensions() }
         let named: Digest = try reader.read()
         guard named == genesis else { throw .invalid(at: 1) }
         self.init(machine: machine, genesis: genesis)

@@ -109,3 +109,9 @@ extension Position: WireValue {
     func encode(into writer: inout ByteWriter) { writer.write(self) }
     init(reading reader: inout ByteReader) throws(WireError) { self = try reader.readPosition() }
 }
+
+extension ByteReader {
+    /// Skips a blob of fields that a later version has added.
+    @_lifetime(self: copy self)
+    mutating func skipExtensions() throws(WireError) { _ = try readBlob(limit: remaining) }
+}

@@ -99,15 +99,11 @@ package struct BeaconKey: Sendable {
         let reference: UInt64 = try reader.read()
         let port: UInt16 = try reader.read()
         let flags: UInt16 = try reader.read()
-        guard flags & ~1 == 0 else { throw .reserved(at: 10) }
         let counter: UInt32 = try reader.read()
         let timeBucket: UInt32 = try reader.read()
         let tag: UInt64 = try reader.read()
         let viewTag: UInt64 = try reader.read()
-        for offset in 36..<48 {
-            guard try reader.read(UInt8.self) == 0 else { throw .reserved(at: offset) }
-        }
-        try reader.finish()
+        // The other flags and the remaining bytes are left to later versions.
         return Beacon(
             nodeReference: reference,
             port: port,

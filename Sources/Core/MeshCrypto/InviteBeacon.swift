@@ -38,7 +38,6 @@ package struct InviteBeacon: Hashable, Sendable {
         }
         guard try reader.read(UInt8.self) == MessageType.version else { throw .invalid(at: 1) }
         let flags: UInt8 = try reader.read()
-        guard flags & ~1 == 0 else { throw .reserved(at: 2) }
         for offset in 3..<8 {
             guard try reader.read(UInt8.self) == 0 else { throw .reserved(at: offset) }
         }
@@ -48,9 +47,7 @@ package struct InviteBeacon: Hashable, Sendable {
         guard let mode = HandshakeMode(rawValue: try reader.read()) else { throw .invalid(at: 25) }
         self.mode = mode
         port = try reader.read()
-        for offset in 28..<64 {
-            guard try reader.read(UInt8.self) == 0 else { throw .reserved(at: offset) }
-        }
+        // The other flags and the remaining bytes are left to later versions.
         guard mode == .code ? slot < 100 : mode == .link && slot == 0 else {
             throw .invalid(at: 24)
         }
@@ -103,9 +100,7 @@ package struct InviteProbe: Hashable, Sendable {
         let code: UInt8 = try reader.read()
         guard code <= 100 else { throw .invalid(at: 26) }
         slot = code == 0 ? nil : code - 1
-        for offset in 27..<64 {
-            guard try reader.read(UInt8.self) == 0 else { throw .reserved(at: offset) }
-        }
+        // The remaining bytes are left to later versions.
     }
 
     /// The datagram.

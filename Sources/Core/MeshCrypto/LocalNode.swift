@@ -4,7 +4,7 @@ import MeshWire
 package struct LocalNode: Sendable {
     package let identity: Identity
     /// Our capabilities; without ``Capabilities/hardwareAES`` if the setting says so.
-    package let capabilities: Capabilities
+    package var capabilities: Capabilities
     /// Random, new in each life.
     package var incarnation: UInt64
 

@@ -83,6 +83,8 @@ package struct RoomRecord: Sendable {
     package var policy: PartitionPolicy?
     /// `nil` in a record of format version 1.
     package var roster: Roster?
+    /// The feature level that a process must support to resume the room.
+    package var level: FeatureLevel = .base
 
     package init(
         secret: RoomSecret,

@@ -95,6 +95,8 @@ extension Engine {
                 dialFailed(dial, failure, now: now)
             case .unlisted(let address):
                 introduceSelf(to: address)
+            case .outdated(let level):
+                giveUpRoom(needing: level, now: now)
             case .connection(let peer, let event):
                 receive(event, from: peer, now: now)
             case .violation:
@@ -156,6 +158,9 @@ extension Engine {
             try? Directory.reply(to: bytes.raw, from: peer, endpoint: &endpoint, now: now)
         case .rosterDigest:
             guard let roster else { return }
+            if let digest = Digest(bytes), let epoch = view?.epoch {
+                levels.note(roster: digest, of: peer, in: epoch)
+            }
             rosterExchange.receive(
                 digest: bytes,
                 from: peer,

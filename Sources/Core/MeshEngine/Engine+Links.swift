@@ -62,7 +62,10 @@ extension Engine {
         links.removeAll { $0.process.nodeID == connection.peer }
         let position: Int =
             links.firstIndex { connection.peer < $0.process.nodeID } ?? links.endIndex
-        links.insert(Link(process: peer, heard: now), at: position)
+        links.insert(
+            Link(process: peer, supportedLevel: connection.supportedLevel, heard: now),
+            at: position
+        )
         messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)
         attachments.connectionChanged(connection.peer, isConnected: true, now: now)
         contacts.answered(connection.address, nodeID: connection.peer, now: now)

@@ -114,8 +114,12 @@ extension Engine {
         request: RequestID,
         now: Instant
     ) {
-        do {
+        do throws(CommandRefusal) {
             try command.validate()
+            let type: UInt16 = configuration.features.type(of: command.type)
+            guard reachLevel(forCommandType: type, now: now) else {
+                throw .upgradeNeeded(type: type)
+            }
         } catch {
             // The limits are those every replica would apply; refusing here loses nothing.
             let result = Committed(position: consensus?.applied ?? .zero, result: .refused(error))
@@ -138,7 +142,7 @@ extension Engine {
     ) -> SubmitFailure? {
         guard let record = membership.record, consensus != nil else { return .notJoined }
         var signed = MeshConsensus.Command(
-            type: command.type.rawValue,
+            type: configuration.features.type(of: command.type),
             level: needsDisk(command, in: session) ? .durable : level,
             requiresPrimary: command.demandsPrimary,
             origin: Origin(process),

@@ -35,6 +35,9 @@ extension Engine {
         now: Instant
     ) {
         guard isFree(request, as: state?.kind) else { return }
+        guard record.level <= configuration.features.level else {
+            return events.append(.joinFailed(request, .outdated(needs: record.level)))
+        }
         enter(record, now: now)
         for address in record.addresses {
             contacts.note(address, nodeID: nil, isMember: true, now: now)
@@ -132,6 +135,7 @@ extension Engine {
 
     mutating func enter(_ record: RoomRecord, now: Instant) {
         (replacedAt, dismissedBy, hasLeftUnconfirmed) = (nil, nil, false)
+        require(record.level, now: now)
         endpoint.setRoom(record.secret, now: now)
         endpoint.setRoster([], isOpen: false, now: now)
         consensus = makeConsensus(record, now: now)
@@ -161,7 +165,7 @@ extension Engine {
             process: process,
             // A node with a disk outranks the others, whose views could not outlast them.
             ability: process.isDurable ? max(192, configuration.ability) : configuration.ability,
-            machine: .empty(configuration.retention),
+            machine: .empty(configuration.retention, features: configuration.features),
             digest: { Hash.digest(.entry, $0) },
             verify: { [verifier = configuration.verifier] command in
                 verifier.isValid(
@@ -281,7 +285,13 @@ extension Engine {
             if case .leaving(let request, _) = membership { request } else { nil }
         switch membership {
         case .entering(let joining, _, _), .resuming(let joining, _, _):
-            events.append(.joinFailed(joining, exit == .evicted ? .evicted : admissionFailure))
+            let failure: AdmissionFailure =
+                switch exit {
+                case .evicted: .evicted
+                case .outdated(let level): .outdated(needs: level)
+                default: admissionFailure
+                }
+            events.append(.joinFailed(joining, failure))
         default: break
         }
         hasLeftUnconfirmed = consensus?.hasLeftUnconfirmed == true
@@ -326,6 +336,8 @@ extension Engine {
         endpoint.closeInvites(now: now)
         endpoint.closeAll(reason: .leaving, now: now)
         endpoint.setRoom(nil, now: now)
+        levels = LevelTracker()
+        require(.base, now: now)
         discovery.setRoom(nil, now: now)
         contacts.removeAll()
         wasInRoom = true
@@ -344,7 +356,7 @@ extension RoomState {
     /// The state of a room that was just founded.
     static var empty: RoomState { empty(.standard) }
 
-    static func empty(_ retention: RetentionLimits) -> RoomState {
-        RoomState(retention: retention) { Hash.digest(.participant, $0) }
+    static func empty(_ retention: RetentionLimits, features: FeatureSet = .current) -> RoomState {
+        RoomState(retention: retention, features: features) { Hash.digest(.participant, $0) }
     }
 }

@@ -1,6 +1,6 @@
 package import MeshConsensus
 import MeshCrypto
-import MeshSession
+package import MeshSession
 package import MeshWire
 
 // Passes consensus's writes to the driver, and their outcomes back.
@@ -15,7 +15,7 @@ extension Engine {
     func completed(_ record: RoomRecord) -> RoomRecord {
         var record: RoomRecord = record
         (record.roster, record.secret) = (roster, roster?.secret ?? record.secret)
-        record.policy = policy
+        (record.policy, record.level) = (policy, levels.required)
         return record
     }
 
@@ -65,12 +65,13 @@ extension RecoveredState {
     /// Decodes a room's state; returns `nil` for a store that was never written.
     package init?(
         room stored: StoredState,
-        retention: RetentionLimits = .standard
+        retention: RetentionLimits = .standard,
+        features: FeatureSet = .current
     ) throws(WireError) {
         guard stored != StoredState() else { return nil }
         try self.init(
             stored,
-            machine: RoomState.empty(retention),
+            machine: RoomState.empty(retention, features: features),
             digest: { Hash.digest(.entry, $0) }
         )
     }

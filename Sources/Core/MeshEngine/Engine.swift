@@ -50,6 +50,7 @@ package struct Engine: ~Copyable {
     var isLocked: Bool
     var discovery: Discovery
     var mismatches = VersionMismatches()
+    var levels: LevelTracker = LevelTracker()
     var replacedAt: Instant?
     var contacts = Contacts()
     var directory: Directory = Directory()
@@ -92,8 +93,9 @@ package struct Engine: ~Copyable {
         isLocked = configuration.locksSecrets
         self.generator = generator.stream("engine")
         var endpointStream = generator.stream("endpoint")
+        self.configuration.endpoint.supportedLevel = configuration.features.level
         endpoint = Endpoint(
-            configuration: configuration.endpoint,
+            configuration: self.configuration.endpoint,
             identity: identity,
             incarnation: configuration.incarnation(random: configuration.incarnation),
             secrets: secrets.fork(),
@@ -200,6 +202,7 @@ package struct Engine: ~Copyable {
         advanceMembership(to: now)
         advanceDismissal(now: now)
         advanceUpkeep(to: now)
+        raiseLevel(now: now)
         if leases.deadline ?? .distantFuture <= now { reviewLeases(now: now) }
         advancePlayback(to: now)
         dialContacts(now: now)
@@ -273,6 +276,7 @@ package struct Engine: ~Copyable {
     private mutating func takeConsensusOutput(now: Instant) {
         let output = consensusOutput
         consensusOutput = ConsensusOutput()
+        guard output.events.isEmpty || adoptLevel(now: now) else { return }
         for message in output.messages { submit(message, now: now) }
         for write in output.writes { store(write) }
         for event in output.events { receive(event, now: now) }
@@ -301,6 +305,7 @@ package struct Engine: ~Copyable {
 /// A node with a live pair.
 struct Link: Sendable {
     var process: ProcessID
+    let supportedLevel: FeatureLevel
     /// When consensus was last told that something came.
     var heard: Instant
     var heardBytes: UInt64 = 0

@@ -33,6 +33,8 @@ package struct EngineConfiguration: Sendable {
     package var endpoint = EndpointConfiguration()
     /// How much of the past the room's parts remember; the same on all members.
     package var retention: RetentionLimits = .standard
+    /// The feature level that this process supports.
+    package var features: FeatureSet = .current
     /// Adapts the consensus of a room, whose identifier stands in it already.
     package var consensus: @Sendable (inout ConsensusConfiguration) -> Void = { _ in }
     /// Checks the signatures of commands, log heads and relayed messages.

@@ -12,6 +12,8 @@ package import MeshWire
 package enum RoomCommand: Hashable, Sendable {
     /// 0x01: what a member shows of itself.
     case setProfile(MemberProfile)
+    /// 0x04: the leader raises the room's feature level, which all members of this view support.
+    case raiseLevel(FeatureLevel, view: Epoch)
     /// 0x10: starts the session that the record names; it may take the place of the one in its slot.
     case startSession(SessionBlueprint)
     /// 0x11: replaces the session's activity.
@@ -92,6 +94,7 @@ extension RoomCommand {
 /// The numbers of the commands that this version knows.
 package enum CommandType: UInt16, CaseIterable, Sendable {
     case setProfile = 0x01
+    case raiseLevel = 0x04
     case startSession = 0x10
     case setActivity = 0x11
     case endSession = 0x12
@@ -285,6 +288,7 @@ extension RoomCommand {
     package var type: CommandType {
         switch self {
         case .setProfile: .setProfile
+        case .raiseLevel: .raiseLevel
         case .startSession: .startSession
         case .setActivity: .setActivity
         case .endSession: .endSession
@@ -377,7 +381,7 @@ extension RoomCommand {
         case .acknowledgeConflict(_, let key), .removeEphemeral(_, let key):
             try Self.require(key.utf8.count, atMost: Limits.keyBytes)
         case .endSession, .join, .leave, .expire, .giveLead, .takeLead, .setLeadMode,
-            .removeAttachment, .requestState, .releaseLock, .expireLocks:
+            .removeAttachment, .requestState, .releaseLock, .expireLocks, .raiseLevel:
             break
         }
     }

@@ -31,6 +31,11 @@ extension RoomState {
             guard origin.tag == leader else { throw .notLeader }
             locks.expire(absentSince: start, at: position)
             return .done
+        case .raiseLevel(let next, let view):
+            // A later view may have members that the leader did not check.
+            guard origin.tag == leader, position.epoch == view else { throw .notLeader }
+            level = max(level, next)
+            return .done
         default:
             break
         }
@@ -70,7 +75,8 @@ extension RoomState {
         guard let caller = sessions[index].participant(of: origin) else { throw .notJoined }
         switch command {
         case .setProfile, .startSession, .endSession, .join, .expire, .playback,
-            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks:
+            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks,
+            .raiseLevel:
             preconditionFailure("handled above: \(command.type)")
         case .leave:
             remove(caller.id, fromSessionAt: index, .left)

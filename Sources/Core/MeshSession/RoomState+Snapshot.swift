@@ -2,6 +2,7 @@
 // count and their elements, sorted and without doubles; `process` is node 32 · incarnation u64 ·
 // tag u64; `position` is 24 bytes.
 //
+//   FE and the feature level u8, unless that is 0
 //   version u8 (2 if it has leases, else 1) · upgradeNeeded u8 (0 no, 1 yes and the type u16) · leader u64
 //   members, by process:   process · profile · isPresent u8 · changedAt position
 //   sessions, by id:       id 16 · initiator process · startedAt position · lifetime u8
@@ -27,6 +28,7 @@ extension RoomState {
     /// The canonical bytes of the state.
     package func snapshot() -> [UInt8] {
         var writer = ByteWriter(capacity: 256 + byteCount)
+        writer.write(level.prefix)
         writer.write(UInt8(hasLeases ? 2 : 1))
         writer.write(flag: upgradeNeeded != nil)
         if let upgradeNeeded { writer.write(upgradeNeeded) }
@@ -55,8 +57,11 @@ extension RoomState {
     ///
     /// Throws without a change if the bytes are not canonical or break a limit.
     package mutating func restore(from snapshot: RawSpan) throws(WireError) {
-        var restored = RoomState(retention, digest: digest)
+        var restored = RoomState(retention, features, digest: digest)
         var reader = ByteReader(snapshot)
+        restored.level = FeatureLevel(prefixOf: snapshot)
+        guard restored.level <= features.level else { throw .invalid(at: 1) }
+        _ = try reader.readBytes(restored.level.prefix.count)
         let version: UInt8 = try reader.read()
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         if try reader.readFlag() { restored.upgradeNeeded = try reader.read(UInt16.self) }

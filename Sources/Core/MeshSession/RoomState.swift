@@ -21,6 +21,8 @@ package struct RoomState: Sendable {
     package internal(set) var locks: LockTable = LockTable()
     /// The tag of the process that leads the view.
     package internal(set) var leader: UInt64 = 0
+    /// The features that log entries may use; it never falls.
+    package internal(set) var level: FeatureLevel = .base
     /// The type that this version does not know, if the log held one; nothing is applied any more.
     package internal(set) var upgradeNeeded: UInt16?
 
@@ -29,18 +31,24 @@ package struct RoomState: Sendable {
 
     var events: RecentEvents
     let retention: Retention
+    let features: FeatureSet
     let digest: @Sendable ([UInt8]) -> Digest
 
     /// The state of a room that was just made; `digest` is the room's hash of 32 bytes.
     package init(
         retention: RetentionLimits = .standard,
+        features: FeatureSet = .current,
         digest: @escaping @Sendable ([UInt8]) -> Digest
     ) {
-        self.init(Retention(retention), digest: digest)
+        self.init(Retention(retention), features, digest: digest)
     }
 
-    init(_ retention: Retention, digest: @escaping @Sendable ([UInt8]) -> Digest) {
-        (self.retention, self.digest) = (retention, digest)
+    init(
+        _ retention: Retention,
+        _ features: FeatureSet,
+        digest: @escaping @Sendable ([UInt8]) -> Digest
+    ) {
+        (self.retention, self.features, self.digest) = (retention, features, digest)
         events = RecentEvents(limit: Int(retention.recentEntries))
     }
 
@@ -94,9 +102,13 @@ package struct RoomState: Sendable {
     package mutating func result(of record: Command, at position: Position) -> CommandResult {
         begin(at: position)
         if let type = upgradeNeeded { return .refused(.upgradeNeeded(type: type)) }
+        // Every version refuses this alike, whether it knows the type or not.
+        guard FeatureLevel(ofCommandType: record.type) <= level else {
+            return .refused(.upgradeNeeded(type: record.type))
+        }
         let command: RoomCommand
         do {
-            command = try RoomCommand(type: record.type, payload: record.payload)
+            command = try features.command(type: record.type, payload: record.payload)
         } catch {
             switch error {
             case .malformed:

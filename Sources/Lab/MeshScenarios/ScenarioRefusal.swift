@@ -124,7 +124,7 @@ struct ScenarioRefusal {
         switch failure {
         case .notFound: reason = .notFound
         case .unconfirmed: reason = .unconfirmed
-        case .incompatible: reason = .incompatible
+        case .incompatible, .outdated: reason = .incompatible
         case .roomFull: reason = .roomFull
         case .unreachable: reason = .unreachable
         case .busy: reason = .busy

@@ -50,6 +50,9 @@ final class EventLog {
         case .inviteBurned(let slot, let reason): write(.invitation, "\(reason) (number \(slot))")
         case .left:
             (members, leader) = ([:], nil)
+            if case .outdated(let level)? = node.roomExit {
+                warn(.versionMismatch, "\(JoinError(.outdated(needs: level)))", node.id)
+            }
             if !node.isStopped { write(.membership, "this node left the room", node.id) }
         default: break
         }

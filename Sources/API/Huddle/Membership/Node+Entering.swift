@@ -43,7 +43,8 @@ extension Node {
     ///
     /// If no member is in reach, the node continues alone and merges with the others later; in a
     /// `majority` room it is suspended until then. Cancelling ends the attempt and keeps the stored
-    /// room. Throws `roomFile` if the stored room cannot be read.
+    /// room. Throws `roomFile` if the stored room cannot be read, and `upgradeNeeded` if the room
+    /// needs a later version of Huddle.
     public func resumeRoom() async throws(HuddleError) -> Room? {
         try await resumeRoom(at: [])
     }
@@ -89,7 +90,14 @@ extension Node {
     func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room? {
         try requireNoRoom()
         guard !Task.isCancelled else { throw .cancelled }
-        let state: RecoveredState? = try storage.loadState(of: record.secret.room)
+        // The database of a later version might look damaged, and would be set aside.
+        guard record.level <= supportedLevel else {
+            throw HuddleError(.outdated(needs: record.level))
+        }
+        let state: RecoveredState? = try storage.loadState(
+            of: record.secret.room,
+            features: features
+        )
         let membership: MembershipID = membership
         stay.roomName = record.name
         storage.record = record
@@ -114,6 +122,9 @@ extension Node {
     /// Resumes a stored room with the secret, the roster and the address that an inviter gave.
     private func resume(invited granted: MeshEngine.RoomRecord) async throws(JoinError) -> Room {
         guard var record = try? storage.load(granted.secret.room) else { throw .notAdmitted }
+        guard record.level <= supportedLevel else {
+            throw JoinError(.outdated(needs: record.level))
+        }
         var roster: Roster? = granted.roster
         if let known = record.roster { roster?.merge(known) }
         do { try roster?.merge(removals: storage.formerRemovals(in: granted.secret.room)) } catch {

@@ -86,6 +86,7 @@ extension Node {
         let isAlone: Bool =
             stay.view?.isUsable != true || stay.view?.members.count(where: \.isDurable) == 1
         let (name, roster): (String, Roster?) = (currentRoomName, storage.record?.roster)
+        let level: FeatureLevel = storage.record?.level ?? .base
         // A pending entry reports that it was cancelled, not that nothing was found.
         if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0, isFinal: true) }) else {
@@ -95,7 +96,7 @@ extension Node {
         guard let room else { return nil }
         let isSoleCopy: Bool = isShared && (isAlone || driver.engine.hasLeftUnconfirmed)
         if isSoleCopy {
-            storage.forgetSecrets(of: room, name: name, roster: roster)
+            storage.forgetSecrets(of: room, name: name, roster: roster, level: level)
         } else {
             storage.delete(room)
         }

@@ -5,11 +5,12 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// policy · [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
+/// policy · [4 · feature level u8, unless that is 0] · [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty.
 struct RecordState {
     var policy: MeshConsensus.PartitionPolicy = .available
+    var level: FeatureLevel = .base
     var roster: Roster?
     /// Whether the node stores the room in a database, so that a missing one is damage.
     var isDurable: Bool = false
@@ -20,6 +21,7 @@ struct RecordState {
     var encoded: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         policy.encode(into: &writer)
+        if level > .base { writer.write([4, level.number]) }
         guard !isEvicted else {
             return writer.bytes + [0xff] + (roster?.encodedRemovals ?? removals)
         }
@@ -33,13 +35,20 @@ extension RecordState {
         var reader: ByteReader = ByteReader(bytes.raw)
         policy = try .init(reading: &reader)
         guard reader.remaining > 0 else { return }
-        switch try reader.read(UInt8.self) {
+        var format: UInt8 = try reader.read()
+        if format == 4 {
+            level = FeatureLevel(number: try reader.read())
+            format = try reader.read()
+        }
+        switch format {
         case 0xff: (isEvicted, removals) = (true, try reader.readBytes(reader.remaining))
-        case let format where format == 2 || format == 3:
+        case 2, 3:
             (roster, isDurable) = (
                 try Roster(decoding: reader.readBytes(reader.remaining)), format == 3
             )
-        case let format: throw .unknownType(format, at: reader.offset - 1)
+        // A later version's record need only say which version can read it.
+        case _ where level > .current: break
+        default: throw .unknownType(format, at: reader.offset - 1)
         }
     }
 }

@@ -2,6 +2,7 @@ import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshNet
+import MeshSession
 import MeshStore
 import MeshWire
 import Synchronization
@@ -97,6 +98,7 @@ final class RoomStorage {
         (self.record, rejection) = (record, isEvicted ? .removed : nil)
         let state: RecordState = RecordState(
             policy: record.policy ?? .available,
+            level: record.level,
             roster: record.roster,
             isDurable: database != nil,
             isEvicted: isEvicted
@@ -218,7 +220,7 @@ final class RoomStorage {
     }
 
     /// Overwrites a room's record, and keeps its state for a later invitation.
-    func forgetSecrets(of room: RoomID, name: String, roster: Roster?) {
+    func forgetSecrets(of room: RoomID, name: String, roster: Roster?, level: FeatureLevel) {
         var random: SystemSecrets = SystemSecrets()
         closeDatabase()
         save(
@@ -226,7 +228,7 @@ final class RoomStorage {
                 secret: RoomSecret(room: room, counter: 0, secret: random.secret()),
                 name: name,
                 addresses: [],
-                state: RecordState(roster: roster, isEvicted: true).encoded,
+                state: RecordState(level: level, roster: roster, isEvicted: true).encoded,
                 savedSeconds: SystemClock.unixSeconds()
             )
         )
@@ -255,7 +257,7 @@ final class RoomStorage {
     }
 
     /// Reads a room's state; a damaged one is set aside for the other members to replace.
-    func loadState(of room: RoomID) throws(HuddleError) -> RecoveredState? {
+    func loadState(of room: RoomID, features: FeatureSet) throws(HuddleError) -> RecoveredState? {
         guard let database, let path = store?.databasePath(room) else { return nil }
         openRoom = room
         do {
@@ -264,7 +266,7 @@ final class RoomStorage {
                 throw DatabaseError.missing(path: path)
             }
             state.mayBeStale = doubt != nil
-            let recovered: RecoveredState? = try RecoveredState(room: state)
+            let recovered: RecoveredState? = try RecoveredState(room: state, features: features)
             if let doubt {
                 health.note(
                     "the room's database \(doubt.rawValue); anything that it lacks comes from the other members"
@@ -330,7 +332,7 @@ final class RoomStorage {
                 addresses: stored.addresses
             )
             let state: RecordState = try RecordState(decoding: stored.state)
-            (record.policy, record.roster) = (state.policy, state.roster)
+            (record.policy, record.roster, record.level) = (state.policy, state.roster, state.level)
             durableRoom = state.isDurable ? stored.room : nil
             return (record, state.isEvicted)
         } catch is WireError {

@@ -1,7 +1,7 @@
 /// The texts of help, all made from the table of commands.
 enum Usage {
     /// The version that `--version` and the control socket tell.
-    static let version = "0.14.0"
+    static let version = "1.0.0"
 
     static let tagline = "an encrypted peer-to-peer UDP session mesh"
 

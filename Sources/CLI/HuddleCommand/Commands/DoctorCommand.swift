@@ -209,7 +209,7 @@ enum DoctorCommand {
                 "versions",
                 message,
                 .warning,
-                fix: "install the same version on all machines"
+                fix: "upgrade the older Huddle; any two 1.x versions work together"
             )
         }
         return findings + status.warnings.map { Finding("node", $0.message, .problem, fix: $0.fix) }

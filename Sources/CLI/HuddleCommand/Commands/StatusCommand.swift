@@ -36,6 +36,7 @@ enum StatusCommand {
                 },
             ]
             + (node.waitingFor ?? []).map { "waiting for \($0)" }
+            + [status.room?.upgradeNote]
             + (status.storageNotes ?? []) + (status.keyChanges ?? []).map(\.message)
         for case let note? in notes { lines.append("\(Style.yellow("warning")) \(note.printable)") }
         guard let room = status.room else {

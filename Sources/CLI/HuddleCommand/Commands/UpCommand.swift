@@ -229,7 +229,7 @@ enum UpCommand {
 
 extension Failure {
     init(_ error: HuddleError) {
-        let isUsage = error.kind == .keyFile || error.kind == .roomFile
+        let isUsage = [.keyFile, .roomFile, .upgradeNeeded].contains(error.kind)
         self.init(
             error.kind.code,
             error.description,

@@ -16,6 +16,8 @@ package struct Status: Codable, Sendable {
         package let pid: Int32
         package let version: String
         package var protocolVersion: Int?
+        /// The highest feature level that it supports.
+        package var featureLevel: Int?
         /// In seconds.
         package let uptime: Int64
         package var isLoopback: Bool?
@@ -50,6 +52,26 @@ package struct Status: Codable, Sendable {
         package var isUnused: Bool?
         /// Tells rooms with the same name apart.
         package var id: String?
+        package var featureLevel: Int?
+        /// The members that keep the feature level from rising.
+        package var heldBackBy: [LaggingMember]?
+
+        /// Says who keeps the room from using the features of a later version, if anybody does.
+        package var upgradeNote: String? {
+            guard let heldBackBy, let featureLevel else { return nil }
+            let names: [String] = heldBackBy.map {
+                "\($0.name) (\($0.featureLevel == nil ? "offline" : "needs an upgrade"))"
+            }
+            return "the room is held at the features of Huddle 1.\(featureLevel) by "
+                + names.joined(separator: ", ")
+        }
+    }
+
+    package struct LaggingMember: Codable, Sendable {
+        package let name: String
+        package let fingerprint: String
+        /// The highest level that it supports; absent while it is out of reach.
+        package var featureLevel: Int?
     }
 
     package enum Phase: String, Codable, Sendable { case none, connecting, joined, left }

@@ -55,6 +55,7 @@ struct StatusService: Sendable {
                 pid: ProcessInfo.processInfo.processIdentifier,
                 version: configuration.version,
                 protocolVersion: Int(MessageType.version),
+                featureLevel: Int(node.supportedLevel.number),
                 uptime: (node.instant - started).components.seconds,
                 isLoopback: node.configuration.reach == .loopback,
                 interfaces: node.configuration.interfaces?.sorted(),
@@ -128,6 +129,14 @@ struct StatusService: Sendable {
         let leader: String? = view?.leader?.fingerprint
         let listed: [Status.Member] = members.filter { $0.fingerprint == leader }
         let isLeaderAway: Bool = !listed.isEmpty && !listed.contains(where: \.isPresent)
+        let levels: LevelStatus? = await node.levelStatus
+        let lagging: [Status.LaggingMember] = (levels?.heldBackBy ?? []).map {
+            Status.LaggingMember(
+                name: directory.name(of: $0.node),
+                fingerprint: $0.node.fingerprint,
+                featureLevel: $0.supported.map { Int($0.number) }
+            )
+        }
         return await Status.Room(
             phase: phase,
             name: room.name,
@@ -143,7 +152,9 @@ struct StatusService: Sendable {
             state: node.stateDigest.map { hexadecimal($0.bytes) },
             members: members,
             isUnused: rooms.isRoomUnused() ? true : nil,
-            id: node.publicRoomID()
+            id: node.publicRoomID(),
+            featureLevel: levels.map { Int($0.level.number) },
+            heldBackBy: lagging.isEmpty ? nil : lagging
         )
     }
 

@@ -100,7 +100,9 @@ extension Engine {
             consensus?.leave(now: now)
             return
         }
-        guard let update = try? RosterUpdate(decoding: bytes.raw.extracting(1...)) else { return }
+        guard bytes.first == RosterExchange.updateType,
+            let update = try? RosterUpdate(decoding: bytes.raw.extracting(1...))
+        else { return }
         if case .searching(var attempt) = membership {
             // It has overtaken the grant.
             attempt.earlyRoster = bytes

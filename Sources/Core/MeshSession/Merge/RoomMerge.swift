@@ -358,7 +358,7 @@ struct RoomMerge {
     private func outcome(of command: RoomCommand, in session: SessionID) -> MergeOutcome {
         switch command {
         case .setProfile, .join, .leave, .remove, .requestState, .acknowledgeConflict,
-            .removeAttachment, .removeAttachments, .refuseMove:
+            .removeAttachment, .removeAttachments, .refuseMove, .raiseLevel:
             return .applied
         case .playback:
             // The winner's timelines stay; whoever plays something else says so again.

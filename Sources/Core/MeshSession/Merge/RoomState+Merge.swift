@@ -16,7 +16,7 @@ extension RoomState {
         )
         return MergePlan(
             outcomes: merge.outcomes(of: branch.commands),
-            patch: merge.patch.encoded
+            patch: (theirs.level > level ? theirs.level.prefix : []) + merge.patch.encoded
         )
     }
 
@@ -24,8 +24,11 @@ extension RoomState {
     package mutating func merge(_ bytes: [UInt8], buried: [UInt64], at position: Position) {
         begin(at: position)
         guard upgradeNeeded == nil else { return }
+        let losingLevel: FeatureLevel = FeatureLevel(prefixOf: bytes.raw)
+        level = max(level, losingLevel)
+        let body: [UInt8] = Array(bytes.dropFirst(losingLevel.prefix.count))
         // Bytes that are no patch change nothing, alike everywhere.
-        let patch: RoomPatch = (try? RoomPatch(decoding: bytes)) ?? RoomPatch()
+        let patch: RoomPatch = (try? RoomPatch(decoding: body)) ?? RoomPatch()
         for shown in patch.profiles {
             if let index = memberIndex(shown.process) { set(shown.profile, ofMemberAt: index) }
         }

@@ -69,6 +69,8 @@ package struct PeerConnection: Hashable, Sendable {
     package var peer: NodeID
     /// Which of its lives.
     package var incarnation: UInt64
+    /// The highest feature level that it supports.
+    package var supportedLevel: FeatureLevel
     /// By which right it connected.
     package var mode: HandshakeMode
     /// Where it is.
@@ -147,6 +149,8 @@ package enum EndpointEvent: Sendable {
     case dialFailed(DialID, JoinFailure)
     /// The member at an address may have missed this node's admission.
     case unlisted(at: SocketAddress)
+    /// A member or an inviter is in a room whose feature level this process does not support.
+    case outdated(needs: FeatureLevel)
     /// Something happened on the lanes of a peer.
     case connection(NodeID, ConnectionEvent)
     /// A peer broke the protocol; `disconnected` follows.

@@ -83,6 +83,7 @@ final class PeerTable {
         let connection = PeerConnection(
             peer: keys.peer,
             incarnation: keys.incarnation,
+            supportedLevel: keys.supportedLevel,
             mode: keys.mode,
             address: peer.address,
             isInitiator: keys.role == .initiator,

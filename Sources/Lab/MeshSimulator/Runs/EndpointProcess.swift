@@ -194,8 +194,7 @@ package final class EndpointProcess: MeshProcess {
                 }
             case .violation(let peer): events.append(.violation(peer))
             case .connection, .granted, .inviteUsed, .inviteBurned, .wrongGuess, .dialFailed,
-                .unlisted,
-                .migrated:
+                .unlisted, .outdated, .migrated:
                 break
             }
         }

@@ -41,6 +41,7 @@ package final class EngineProcess: MeshProcess {
         isOpen: Bool = true,
         verifier: any SignatureVerifier = Ed25519Verifier(),
         retention: RetentionLimits = .standard,
+        features: FeatureSet = .current,
         now: Instant
     ) {
         self.disk = disk
@@ -61,7 +62,7 @@ package final class EngineProcess: MeshProcess {
         configuration.unixOrigin = Self.unixOrigin - clock.offset.components.seconds
         configuration.createsOpenRooms = isOpen
         configuration.verifier = verifier
-        configuration.retention = retention
+        (configuration.retention, configuration.features) = (retention, features)
         if disk != nil { configuration.kind = .durable(store: 0) }
         engine = Engine(
             configuration: configuration,
@@ -155,6 +156,8 @@ package final class EngineProcess: MeshProcess {
     package var room: RoomState? { engine.room }
 
     var roster: Roster? { engine.roster }
+
+    var features: FeatureSet { engine.configuration.features }
 
     /// The node's state in figures.
     package var status: EngineStatus { engine.status }

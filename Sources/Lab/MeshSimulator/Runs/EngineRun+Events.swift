@@ -27,7 +27,9 @@ extension EngineRun {
             let provider: String = request.provider?.description ?? "nobody"
             world.note("\(request.requester) asks \(provider) for the state", node: life.node)
         case .room(let change): try note(change, life)
-        case .roomRecord(let record): records[life.node] = record
+        case .roomRecord(let record):
+            records[life.node] = record
+            try levels.check(level: record.level, at: life)
         case .roomPhase(let phase): try note(phase, life)
         case .evidence(let against):
             throw Violation(Equivocation.invariant, "\(life) accuses \(against)")
@@ -56,6 +58,9 @@ extension EngineRun {
         case .joined(let request):
             answer(request, event)
             if returning.endJoin(life) { leavers.remove(life.node) }
+            if let inviter = returning.inviters[life], !outcasts.contains(life.node) {
+                levels.noteReturn(of: life.node, invitedBy: inviter)
+            }
         case .inviteUsed(let guest, _):
             removals.noteInvitation(of: guest, roster: world.nodes[life.node].process?.roster)
         case .invitedBack(let request, let granted):
@@ -67,8 +72,11 @@ extension EngineRun {
             returning.endJoin(life)
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
-        case .view(let view) where view.members.count == 1: noteSoleView(view.epoch, of: life)
-        case .view, .inviteBurned, .lock, .messaging, .attachment,
+            if case .outdated = why { try noteOutdated(life) }
+        case .view(let view):
+            if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
+            levels.note(view: view.members.compactMap { lives[$0] })
+        case .inviteBurned, .lock, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
             break
         }
@@ -108,6 +116,7 @@ extension EngineRun {
         case .create(let key): changes.didCreate(key, isInitial: world.time < Self.start)
         case .change(let key, let content): changes.didChange(key, to: content, holders: holders)
         case .withdraw(let id): changes.didWithdraw(id, holders: holders)
+        case .nextLevel: try levels.checkNewEntry(by: life)
         case .read, .control: break
         }
     }
@@ -162,10 +171,12 @@ extension EngineRun {
             )
         case .memberJoined, .memberAway, .memberBack, .memberLeft, .profileChanged,
             .sessionStarted, .activityChanged, .optionsChanged, .participantAway,
-            .participantBack, .leadModeChanged, .stateRequested, .upgradeNeeded,
+            .participantBack, .leadModeChanged, .stateRequested,
             .conflictSettled, .attachmentAdded, .attachmentRemoved, .logAppended, .logRolledBack,
             .moveRefused, .playbackChanged:
             break
+        case .upgradeNeeded(let type):
+            throw Violation(LevelSupport.invariant, "\(life) has applied the unknown type \(type)")
         case .conflictFound(let conflict):
             conflicts.record(conflict, at: life)
             changes.didListConflict(conflict.key)
@@ -205,6 +216,7 @@ extension EngineRun {
             }
         }
         if exit == .evicted || returning.isQuitting(life) { forgetRoom(of: life.node) }
+        if case .outdated = exit { try noteOutdated(life) }
         forgetRequests(of: life)
         lifecycle.forget(life)
     }

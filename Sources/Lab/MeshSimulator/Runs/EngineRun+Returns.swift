@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
+import MeshSession
 import MeshTransport
 import MeshWire
 
@@ -11,6 +12,7 @@ extension EngineRun {
         guard records[index] != nil, !world.nodes[index].isPaused else { return }
         // The others refuse the node from now on, even if it crashes before it has left.
         outcasts.insert(index)
+        levels.noteDeparture(of: index)
         returning.willQuit(life(index))
         try leave(index)
     }
@@ -28,9 +30,10 @@ extension EngineRun {
         try perform(.openInvite(invite), on: author)
         guard case .inviteOpened(_, let open)? = answers[invite] else { return }
         try restart(index)
-        returning.willJoin(life(index))
+        returning.willJoin(life(index), invitedBy: author)
         if !hasRemovals { outcasts.remove(index) }
-        let stored: [RoomID] = try cluster.storedState(of: index) == nil ? [] : [room]
+        let stored: [RoomID] =
+            try cluster.storedState(of: index, features: .next) == nil ? [] : [room]
         // A node that has stored nothing of the room joins like a new one.
         if stored.isEmpty { removals.forget(at: index) }
         let target: JoinTarget = .code(open.code, near: world.nodes[author].address)
@@ -47,7 +50,7 @@ extension EngineRun {
 
     /// Forgets the record of a node that is out of the room for good.
     func forgetRoom(of index: Int) {
-        returning.didLeave(index, with: records.removeValue(forKey: index)?.roster)
+        returning.didLeave(index, with: records.removeValue(forKey: index))
         leavers.insert(index)
     }
 }

@@ -31,6 +31,7 @@ extension EngineRun {
             try leave(index)
             visitors.insert(index)
         case 7 where swarm.retention != .standard: try changeKey(on: index, in: state)
+        case 8 where process.features.level > .current: try useNextLevel(on: index)
         default: try useSessions(index, process)
         }
     }

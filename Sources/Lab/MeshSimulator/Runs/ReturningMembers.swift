@@ -1,11 +1,14 @@
 import MeshEngine
+import MeshWire
 
 /// Tracks the nodes of a run that leave the room for good, and their way back by invitation.
 struct ReturningMembers {
     private var quitters: Set<Life> = []
     private var joiners: Set<Life> = []
-    /// The removals that each node knew of when it left the room.
-    private var formerRemovals: [Int: [UInt8]] = [:]
+    /// The record that each node had when it left the room; it keeps the removals and the level.
+    private var formerRecords: [Int: RoomRecord] = [:]
+    /// The member that invited each process.
+    private(set) var inviters: [Life: Int] = [:]
 
     /// The processes that are following an invitation, sorted.
     var guests: [Life] { joiners.sorted() }
@@ -16,11 +19,12 @@ struct ReturningMembers {
 
     mutating func willQuit(_ life: Life) { quitters.insert(life) }
 
-    mutating func didLeave(_ node: Int, with roster: Roster?) {
-        formerRemovals[node] = roster?.encodedRemovals
-    }
+    mutating func didLeave(_ node: Int, with record: RoomRecord?) { formerRecords[node] = record }
 
-    mutating func willJoin(_ life: Life) { joiners.insert(life) }
+    mutating func willJoin(_ life: Life, invitedBy inviter: Int) {
+        joiners.insert(life)
+        inviters[life] = inviter
+    }
 
     /// Ends a process's attempt to join, and returns whether it was following an invitation.
     @discardableResult
@@ -29,7 +33,9 @@ struct ReturningMembers {
     /// Ends the attempt of a node that has a stored room, and returns the record to resume it with.
     mutating func resume(_ life: Life, granted: RoomRecord) -> RoomRecord {
         var record: RoomRecord = granted
-        try? record.roster?.merge(removals: formerRemovals[life.node] ?? [])
+        let former: RoomRecord? = formerRecords[life.node]
+        try? record.roster?.merge(removals: former?.roster?.encodedRemovals ?? [])
+        record.level = former?.level ?? .base
         joiners.remove(life)
         return record
     }

@@ -63,6 +63,8 @@ package enum FaultAction: Hashable, Sendable {
     case quit(Int)
     /// A member invites a node that has quit or was removed.
     case invite(Int, by: Int)
+    /// A node's next process supports the next feature level; or, after a downgrade, does not.
+    case upgrade(Int, Bool)
 }
 
 extension FaultAction: CustomStringConvertible {
@@ -114,6 +116,7 @@ extension FaultAction: CustomStringConvertible {
         case .remove(let node, let author): "remove n\(author)->n\(node)"
         case .quit(let node): "quit n\(node)"
         case .invite(let node, let author): "invite n\(author)->n\(node)"
+        case .upgrade(let node, let isOn): "\(isOn ? "upgrade" : "downgrade") n\(node)"
         }
     }
 

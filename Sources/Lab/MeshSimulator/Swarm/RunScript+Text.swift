@@ -319,6 +319,8 @@ extension FaultAction {
         case "undeafen": return .deaf(try node(words, count: 2), false)
         case "move": return .move(try node(words, count: 2))
         case "multihome": return .multihome(try node(words, count: 2))
+        case "upgrade": return .upgrade(try node(words, count: 2), true)
+        case "downgrade": return .upgrade(try node(words, count: 2), false)
         case "firewall": return .firewall(try node(words, count: 2), true)
         case "unfirewall": return .firewall(try node(words, count: 2), false)
         case "disk": return .diskLatency(try node(words, count: 3), try duration(words))

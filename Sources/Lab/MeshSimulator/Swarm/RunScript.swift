@@ -127,6 +127,7 @@ extension FaultAction {
         case .move(let node): return name(node).map { .move($0) }
         case .multihome(let node): return name(node).map { .multihome($0) }
         case .firewall(let node, let isOn): return name(node).map { .firewall($0, isOn) }
+        case .upgrade(let node, let isOn): return name(node).map { .upgrade($0, isOn) }
         case .clone(let node): return name(node).map { .clone($0) }
         case .endClone(let node): return name(node).map { .endClone($0) }
         case .diskLatency(let node, let time): return name(node).map { .diskLatency($0, time) }

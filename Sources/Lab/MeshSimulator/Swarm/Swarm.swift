@@ -22,7 +22,7 @@ package struct Swarm: Sendable {
         // These and `move` are drawn for a ``Shape/hosts`` run.
         case multihoming, firewall, limits, absence, returns
         // So are these; those after `disks` need it.
-        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback
+        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback, upgrades
     }
 
     /// How large a run is, and which classes of faults it may have.
@@ -101,7 +101,7 @@ package struct Swarm: Sendable {
         let uneven: [Class] = [.orderedJitter, .slots]
         let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal, .icmp] : []
         let ofTime: [Class] = [.limits, .absence]
-        let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback]
+        let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback, .upgrades]
         classes = Class.allCases.filter {
             !(Self.wideClasses + rare + uneven + ofDisks + ofTime + [.returns]).contains($0)
                 && ![.multihoming, .firewall, .removal, .icmp].contains($0) && shape.happens(0.4)
@@ -139,7 +139,7 @@ package struct Swarm: Sendable {
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
-            Self.damage, Self.errors, Self.absences, Self.returns,
+            Self.damage, Self.errors, Self.absences, Self.returns, Self.upgrades,
         ] {
             script += part(self, generator)
         }
@@ -192,7 +192,7 @@ package struct Swarm: Sendable {
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
             case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp,
-                .hungDisk, .rollback, .limits, .absence, .returns:
+                .hungDisk, .rollback, .upgrades, .limits, .absence, .returns:
                 break
             }
         }

@@ -2,6 +2,7 @@ package import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshFaults
+package import MeshSession
 package import MeshWire
 
 /// The machines of one simulated room, their faults, and the invariants that every run checks.
@@ -31,6 +32,8 @@ package final class SimulatedCluster<Process: MeshProcess> {
     private var monotonicity: Monotonicity = Monotonicity()
     private var prefix: AgreedPrefix = AgreedPrefix()
     private let signatures: CachingVerifier = CachingVerifier()
+    /// The nodes whose next process supports the next feature level.
+    private var upgraded: Set<Int> = []
     /// Whether a disk was told to lose synced writes.
     private(set) var hasRolledBack: Bool = false
 
@@ -116,6 +119,8 @@ package final class SimulatedCluster<Process: MeshProcess> {
         case .rollback(let node, let writes):
             disks[node]?.rollback = writes
             hasRolledBack = true
+        case .upgrade(let node, true): upgraded.insert(node)
+        case .upgrade(let node, false): upgraded.remove(node)
         case .pause(let node, let duration): world.pause(node, for: duration)
         case .crashBeforeSending(let node): world.crashBeforeSending(node)
         case .slow(let node, let cost): world.nodes[node].cost = cost
@@ -164,6 +169,7 @@ extension SimulatedCluster where Process == EngineProcess {
             isOpen: isOpen,
             verifier: signatures,
             retention: retention,
+            features: upgraded.contains(life.node) ? .next : .current,
             now: now
         )
     }
@@ -171,12 +177,14 @@ extension SimulatedCluster where Process == EngineProcess {
     /// Returns the room's state on a node's disk, if it has one.
     package func storedState(
         of index: Int,
-        retention: RetentionLimits = .standard
+        retention: RetentionLimits = .standard,
+        features: FeatureSet = .current
     ) throws(Violation) -> RecoveredState? {
         do {
             return try RecoveredState(
                 room: disks[index]?.contents ?? StoredState(),
-                retention: retention
+                retention: retention,
+                features: features
             )
         } catch {
             let detail: String = "\(life(index)) cannot read its own: \(error)"

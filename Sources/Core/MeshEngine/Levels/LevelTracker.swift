@@ -1,0 +1,61 @@
+package import MeshWire
+import MeshConsensus
+
+/// A room's feature level, and who keeps it from rising.
+package struct LevelStatus: Hashable, Sendable {
+    package struct Member: Hashable, Sendable {
+        package let node: NodeID
+        /// The highest level that it supports; `nil` while it is out of reach.
+        package let supported: FeatureLevel?
+    }
+
+    package let level: FeatureLevel
+    /// Everybody whose support counts, sorted.
+    let members: [Member]
+
+    /// The highest level that all members are known to support.
+    var common: FeatureLevel { members.map { $0.supported ?? .base }.min() ?? .base }
+
+    /// The members that must be upgraded or connected; none unless another supports a higher level.
+    package var heldBackBy: [Member] {
+        let behind: [Member] = members.filter { $0.supported ?? .base <= level }
+        return behind.count < members.count ? behind : []
+    }
+}
+
+/// Remembers the level that a node demands of its peers, and when a leader may raise the room's.
+///
+/// Nobody's support is stored, because a member may be downgraded whenever it is not running.
+struct LevelTracker: Sendable {
+    /// The highest level that this node has seen in the room; a node without a disk may have an older state.
+    var required: FeatureLevel = .base
+    private var view: Epoch?
+    /// The roster digests that peers have sent during that view.
+    private var rosters: [NodeID: Digest] = [:]
+    /// The level that this node has put into that view's log.
+    private var proposed: FeatureLevel = .base
+
+    mutating func note(roster digest: Digest, of peer: NodeID, in epoch: Epoch) {
+        enter(epoch)
+        rosters[peer] = digest
+    }
+
+    /// Whether the other members have shown during this view that they know of no further member.
+    func isRosterShared(_ digest: Digest, in current: View) -> Bool {
+        current.members.allSatisfy {
+            $0.process == current.leader
+                || view == current.epoch && rosters[$0.process.nodeID] == digest
+        }
+    }
+
+    func proposed(in epoch: Epoch) -> FeatureLevel { view == epoch ? proposed : .base }
+
+    mutating func didPropose(_ level: FeatureLevel, in epoch: Epoch) {
+        enter(epoch)
+        proposed = level
+    }
+
+    private mutating func enter(_ epoch: Epoch) {
+        if exchange(&view, with: epoch) != epoch { (rosters, proposed) = ([:], .base) }
+    }
+}
