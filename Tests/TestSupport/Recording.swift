@@ -1,0 +1,45 @@
+package import Foundation
+import MeshWire
+
+/// What released versions have sent or stored, from `Tests/Recordings/VERSION`; it is never edited.
+package enum Recording {
+    package typealias Item = (name: String, bytes: [UInt8])
+
+    package static let folder = URL(filePath: #filePath).deletingLastPathComponent()
+        .deletingLastPathComponent().appending(path: "Recordings")
+
+    package static var versions: [String] {
+        get throws { try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted() }
+    }
+
+    /// Returns the items of one file for each version.
+    ///
+    /// With `HUDDLE_RECORD=VERSION`, a file that this version lacks is first written from `record`.
+    package static func load(_ file: String, record: () throws -> [Item]) throws -> [[Item]] {
+        if let version = ProcessInfo.processInfo.environment["HUDDLE_RECORD"] {
+            let directory = folder.appending(path: version)
+            let path = directory.appending(path: file)
+            if !FileManager.default.fileExists(atPath: path.path) {
+                try FileManager.default.createDirectory(
+                    at: directory,
+                    withIntermediateDirectories: true
+                )
+                try record().map { "\($0.name) \(hexadecimal($0.bytes))\n" }.joined()
+                    .write(to: path, atomically: true, encoding: .utf8)
+            }
+        }
+        return try versions.map { version in
+            let text = try String(
+                contentsOf: folder.appending(path: "\(version)/\(file)"),
+                encoding: .utf8
+            )
+            return try text.split(separator: "\n").map { line in
+                let parts = line.split(separator: " ", omittingEmptySubsequences: false)
+                guard parts.count == 2, let bytes = bytes(hexadecimal: String(parts[1])) else {
+                    throw CocoaError(.fileReadCorruptFile)
+                }
+                return (String(parts[0]), bytes)
+            }
+        }
+    }
+}
