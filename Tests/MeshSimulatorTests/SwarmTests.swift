@@ -47,7 +47,7 @@ import Testing
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
         let ofHosts: [Swarm.Class] = [
             .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp, .hungDisk,
-            .rollback, .returns,
+            .rollback, .returns, .upgrades,
         ]
         let uneven: [Swarm.Class] = [.orderedJitter, .slots]
         let ofTime: [Swarm.Class] = [.limits, .absence]
