@@ -168,17 +168,17 @@ final class Machine {
         return Set(await members().filter(\.value).keys).subtracting(inside)
     }
 
-    /// The machines whose processes are not in its node's view, while that lacks the quorum to add them.
-    func unknownProcesses(among machines: [Machine]) async -> Set<NodeID> {
-        guard await node?.room?.view?.isUsable == false, let view = await node?.status.view else {
-            return []
-        }
-        var unseen: Set<NodeID> = []
+    /// Leaves out the machines whose processes its node lacks the quorum to learn of.
+    ///
+    /// None of them may be paused, or the whole run would wait for it.
+    func knownMachines(among machines: [Machine]) async -> [Machine] {
+        guard let view = await node?.status.view, view.suspension != nil else { return machines }
+        var known: [Machine] = []
         for machine in machines {
             guard let process = await machine.node?.status.process else { continue }
-            if !view.members.contains(process) { unseen.insert(machine.key) }
+            if view.members.contains(process) { known.append(machine) }
         }
-        return unseen
+        return known
     }
 
     /// Whether it is in the room, and finds all machines present in the room's shared session.

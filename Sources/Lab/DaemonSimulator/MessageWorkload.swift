@@ -126,26 +126,30 @@ final class MessageWorkload: Workload {
         unanswered.removeAll { $0.isAnswered || !$0.program.isActive }
         for batch in unanswered where ledger.now - batch.time > haltLimit {
             let publisher: Machine = batch.program.stay.machine
-            let unseen: Set<NodeID> = await publisher.unknownProcesses(among: machines)
-            let calm: [Machine] = machines.filter {
-                $0.stay != nil && $0.calmFrom <= batch.time && !unseen.contains($0.key)
-            }
-            let readers: [Subscriber] = subscribers.filter {
-                $0.topic == batch.topic && $0.program.stay.machine !== publisher
-            }
-            // The stream may wait for its only reader, or for a slow one.
-            let hasListener: Bool =
-                readers.contains { reader in
-                    reader.isOpen && reader.openedAt ?? batch.time < batch.time
-                        && calm.contains { $0 === reader.program.stay.machine }
-                } || readers.isEmpty && calm.contains { $0 !== publisher }
+            var calm: [Machine] = machines.filter { $0.stay != nil && $0.calmFrom <= batch.time }
+            if !mayWait(batch, among: calm) { calm = await publisher.knownMachines(among: calm) }
             ledger.require(
-                batch.isAddressed || batch.topic.session != "room" || !hasListener
-                    || publisher.calmFrom > batch.time || lastHang >= batch.time,
+                mayWait(batch, among: calm),
                 .noSharedFate,
                 "\(describe(batch)) has waited for \(haltLimit)"
             )
         }
+    }
+
+    /// Whether a batch has a reason to wait; `calm` are the machines that no fault has touched since.
+    private func mayWait(_ batch: Batch, among calm: [Machine]) -> Bool {
+        let publisher: Machine = batch.program.stay.machine
+        let readers: [Subscriber] = subscribers.filter {
+            $0.topic == batch.topic && $0.program.stay.machine !== publisher
+        }
+        // The stream may wait for its only reader, or for a slow one.
+        let hasListener: Bool =
+            readers.contains { reader in
+                reader.isOpen && reader.openedAt ?? batch.time < batch.time
+                    && calm.contains { $0 === reader.program.stay.machine }
+            } || readers.isEmpty && calm.contains { $0 !== publisher }
+        return batch.isAddressed || batch.topic.session != "room" || !hasListener
+            || publisher.calmFrom > batch.time || lastHang >= batch.time
     }
 
     func finish() {
