@@ -187,8 +187,8 @@ let package = Package(
         layer(
             "Lab/DaemonSimulator",
             [
-                "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshEngine", "MeshFaults",
-                "MeshStore", "MeshWire",
+                "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
+                "MeshWire",
             ]
         ),
         layer(

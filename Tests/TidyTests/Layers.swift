@@ -74,8 +74,8 @@ enum Layers {
             "MeshNet", "MeshStore", "MeshWire",
         ],
         "DaemonSimulator": [
-            "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshEngine", "MeshFaults",
-            "MeshStore", "MeshWire",
+            "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
+            "MeshWire",
         ],
         "HuddleBench": [
             "HuddleMeasurement",

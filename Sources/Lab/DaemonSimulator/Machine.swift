@@ -3,7 +3,6 @@ import Huddle
 import HuddleControl
 import HuddleTesting
 import MeshCrypto
-import MeshEngine
 import MeshStore
 import MeshWire
 
@@ -172,11 +171,14 @@ final class Machine {
     ///
     /// None of them may be paused, or the whole run would wait for it.
     func knownMachines(among machines: [Machine]) async -> [Machine] {
-        guard let view = await node?.status.view, view.suspension != nil else { return machines }
+        guard let room = await node?.room, await room.view?.isUsable == false else {
+            return machines
+        }
+        let listed: [ParticipantID] = await room.shared.participants.map(\.participantID)
         var known: [Machine] = []
         for machine in machines {
-            guard let process = await machine.node?.status.process else { continue }
-            if view.members.contains(process) { known.append(machine) }
+            let own: Participant? = await machine.node?.room?.shared.localParticipant
+            if own.map({ listed.contains($0.participantID) }) != false { known.append(machine) }
         }
         return known
     }
