@@ -45,23 +45,26 @@ public final class Conversation: Sendable {
     /// Takes part through `node`: its room is the conversation's, whenever it is in one.
     public func use(_ node: Node) async {
         let updates = await node.updates()
-        let following = Task { [weak self] in
-            await self?.look(at: node)
-            for await _ in updates {
-                guard let self else { return }
-                await self.look(at: node)
-            }
-            // Another node has taken its place if the task was cancelled.
-            if !Task.isCancelled { self?.become(.nodeStopped) }
-        }
+        // The node is set first, because a program may use it as soon as it is eligible.
         state.withLock { state in
             state.node = node
             state.following?.cancel()
-            state.following = following
             state.nodeListeners.removeAll { $0.isAbandoned }
             for listener in state.nodeListeners { listener.send(node) }
         }
         await look(at: node)
+        state.withLock { state in
+            guard state.node === node else { return }
+            state.following?.cancel()
+            state.following = Task { [weak self] in
+                for await _ in updates {
+                    guard let self else { return }
+                    await self.look(at: node)
+                }
+                // Another node has taken its place if the task was cancelled.
+                if !Task.isCancelled { self?.become(.nodeStopped, for: node) }
+            }
+        }
     }
 
     /// Why activities cannot be started or joined now; `nil` if they can.
@@ -125,12 +128,13 @@ public final class Conversation: Sendable {
             if room == nil { .noRoom } else if view == nil || view?.suspension != nil {
                 .viewNotInstalled
             } else { nil }
-        become(diagnosis)
+        become(diagnosis, for: node)
     }
 
-    private func become(_ diagnosis: EligibilityDiagnosis?) {
+    /// Publishes a diagnosis, unless `node` has been replaced since it was made.
+    private func become(_ diagnosis: EligibilityDiagnosis?, for node: Node?) {
         state.withLock { state in
-            guard state.diagnosis != diagnosis else { return }
+            guard state.node === node, state.diagnosis != diagnosis else { return }
             state.diagnosis = diagnosis
             state.listeners.removeAll { $0.isAbandoned }
             for listener in state.listeners { listener.send(diagnosis) }
@@ -158,7 +162,7 @@ public final class Conversation: Sendable {
                     return await follow(membership)
                 } catch {
                     // What the program says itself meanwhile counts.
-                    if state.withLock({ $0.node == nil }) { become(error) }
+                    become(error, for: nil)
                     try? await Task.sleep(for: error == .noRoom ? .seconds(2) : .seconds(60))
                 }
             }
