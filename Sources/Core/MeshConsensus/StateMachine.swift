@@ -58,7 +58,8 @@ package struct LosingBranch: Sendable {
     /// A command that both branches have run.
     package struct RepeatedCommand: Sendable {
         package let command: Command
-        package let onWinner: Position
+        /// `nil` if the winner has forgotten the command, and so only may have run it.
+        package let onWinner: Position?
         /// `nil` if the loser has forgotten the command, and so only may have run it.
         package let onLoser: Position?
         /// Its result on the losing branch, if that is still known.

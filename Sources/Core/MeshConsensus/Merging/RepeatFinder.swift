@@ -24,7 +24,7 @@ struct RepeatFinder {
         }
     }
 
-    /// Returns the loser's commands that the winner has run too, with the same outcome.
+    /// Returns the commands that both branches have run with the same outcome, or may have run.
     func repeats(in log: Log, of winner: Replica) -> [LosingBranch.RepeatedCommand] {
         let logged: [(Command, Position)] = log.entries.compactMap { entry in
             entry.command.map { ($0, entry.position) }
@@ -37,12 +37,25 @@ struct RepeatFinder {
         }
         var seen: Set<CommandKey> = []
         // An earlier merge has dealt with an entry that the loser contains.
-        return (logged + answered).compactMap { command, position in
+        let known: [LosingBranch.RepeatedCommand] = (logged + answered).compactMap {
+            command,
+            position in
             guard !command.requiresPrimary, history.contains(position, on: .loser) == false,
                 seen.insert(CommandKey(command)).inserted
             else { return nil }
             return match(command, at: position, of: winner)
         }
+        return known + forgotten(by: winner).filter { !seen.contains(CommandKey($0.command)) }
+    }
+
+    /// Returns the loser's commands whose origins have told the winner that they need no answer.
+    private func forgotten(by winner: Replica) -> [LosingBranch.RepeatedCommand] {
+        branch.commands.filter {
+            [.applied, .joined].contains($0.outcome) && !$0.command.requiresPrimary
+                && winner.answer(to: CommandKey($0.command)) == .expired
+                && history.contains($0.position, on: .winner) == false
+        }
+        .map { .init(command: $0.command, onWinner: nil, onLoser: $0.position, result: nil) }
     }
 
     private func match(

@@ -9,6 +9,7 @@ struct RepeatedChanges {
     private var winner: [Position: Certainty] = [:]
     private var loser: Set<Position> = []
     private var sums: [ValueSlot: Int64] = [:]
+    private var written: Set<ValueSlot> = []
 
     init(_ commands: [LosingBranch.RepeatedCommand]) {
         for record in commands {
@@ -16,9 +17,13 @@ struct RepeatedChanges {
                 continue
             }
             let command: Command = record.command
-            switch try? RoomCommand(type: command.type, payload: command.payload) {
+            guard let change = try? RoomCommand(type: command.type, payload: command.payload)
+            else { continue }
+            written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(command.session, $0) })
+            guard let onWinner = record.onWinner else { continue }
+            switch change {
             case .put, .compareAndSet, .edit:
-                winner[record.onWinner] = record.onLoser == nil ? .possible : .certain
+                winner[onWinner] = record.onLoser == nil ? .possible : .certain
                 if let position = record.onLoser { loser.insert(position) }
             case .add(let key, let amount) where record.onLoser != nil:
                 sums[ValueSlot(command.session, key), default: 0] &+= amount
@@ -26,6 +31,18 @@ struct RepeatedChanges {
             }
         }
     }
+
+    private static func keys(writtenBy command: RoomCommand) -> [String] {
+        switch command {
+        case .put(let key, _), .compareAndSet(let key, _, _), .add(let key, _), .insert(let key, _):
+            [key]
+        case .edit(let edits): edits.filter { $0.value != nil }.map(\.key)
+        default: []
+        }
+    }
+
+    /// Returns whether both branches may have written a key, so that one that lacks it has deleted it.
+    func mayHaveWritten(_ slot: ValueSlot) -> Bool { written.contains(slot) }
 
     /// Returns `nil` unless a value of the winner comes from a write that the loser may have run too.
     func onWinner(_ value: StoredValue) -> Certainty? { winner[value.version] }

@@ -85,7 +85,8 @@ struct ValueMerge {
             guard theirs != old else { continue }
             let isSum: Bool =
                 if case .counter? = theirs?.content { incremented.contains(slot) } else { false }
-            if ours == old {
+            // A key that the winner has created and deleted again leaves no trace in its state.
+            if ours == old, ours != nil || !repeated.mayHaveWritten(slot) {
                 changes.append(.init(key: key, theirs))
                 fates[slot] = .applied
             } else if ours?.content == theirs?.content, !isSum {
@@ -166,6 +167,9 @@ struct ValueMerge {
             isSameSession: session.startedAt == mine.startedAt
         )
         if theirs == nil, verdict == .keepWinners, deleted.contains(slot) { verdict = .conflict }
+        if ours == nil, verdict == .takeLosers, repeated.mayHaveWritten(slot) {
+            verdict = .undecided
+        }
         switch verdict {
         case .keepWinners: break
         case .takeLosers:
