@@ -92,7 +92,8 @@ extension Engine {
         lifetime: Duration?,
         now: Instant
     ) -> UInt8? {
-        do {
+        do throws(InviteError) {
+            guard roster?.departed.contains(process.nodeID) != true else { throw .noRoom }
             let invite: OpenInvite = try endpoint.openInvite(
                 uses: uses,
                 lifetime: lifetime,

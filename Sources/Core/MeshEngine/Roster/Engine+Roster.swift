@@ -68,7 +68,10 @@ extension Engine {
     mutating func resign(now: Instant) {
         guard var next = roster else { return }
         let departures: [Certificate] = next.resign(identity)
-        if !departures.isEmpty { announce(departures, in: next, now: now) }
+        guard !departures.isEmpty else { return }
+        // This node can no longer certify a guest.
+        endpoint.closeInvites(now: now)
+        announce(departures, in: next, now: now)
     }
 
     private mutating func announce(_ certificates: [Certificate], in next: Roster, now: Instant) {
