@@ -87,10 +87,12 @@ final class Arbitration {
         (deadline, announced) = (port.now, nil)
     }
 
-    /// Takes the log's response to a decision; a refusal is final, and any other failure is retried.
+    /// Takes the log's response to a decision, which is submitted again until it is refused or applied.
+    ///
+    /// A success may come from a branch whose decision a merge has discarded.
     func complete(_ request: RequestID, result: CommandResult?) -> Bool {
         guard let move = decision?.move, decision?.request == request else { return false }
-        decision?.needsSubmission = result == nil
+        decision?.needsSubmission = true
         if case .refused(let refusal) = result {
             // After a change of arbiter the move stays queued, in case the role comes back.
             if case .notLead = refusal {} else { incoming.removeAll { $0.move == move } }

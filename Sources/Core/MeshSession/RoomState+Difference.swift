@@ -97,7 +97,19 @@ struct RoomDifference {
         append(session.values, in: id, from: old.values)
         append(session.journal, in: id, from: old.journal)
         append(session.log, in: id, from: old.log)
+        appendRefusedMoves(of: session, from: old)
         if session.playback != old.playback { events.append(.playbackChanged(id)) }
+    }
+
+    /// A refusal leaves only the number of its move in the state, so its note is lost.
+    private mutating func appendRefusedMoves(of session: RoomSession, from old: RoomSession) {
+        for participant in session.participants {
+            let move: MoveID = MoveID(participant: participant.id, number: participant.decidedMove)
+            guard old.participant(participant.id) != nil, !old.isDecided(move),
+                !session.log.entries.contains(where: { $0.draft.answers == move })
+            else { continue }
+            events.append(.moveRefused(session.id, move, note: ""))
+        }
     }
 
     /// What both have up to the first entry that differs stays.
