@@ -69,7 +69,11 @@ extension Engine {
         }
         attempt.dials.removeAll { $0 == dial }
         switch failure {
-        case .unconfirmed, .triesSpent, .wrongPeer: attempt.failure = .unconfirmed
+        case .unconfirmed, .triesSpent, .wrongPeer:
+            // Strangers can use the same slot, so their silence must not hide the inviter's answer.
+            if ![.roomFull, .ownInvite].contains(attempt.failure) {
+                attempt.failure = .unconfirmed
+            }
         case .roomFull: attempt.failure = .roomFull
         case .selfDialed: attempt.failure = .ownInvite
         case .unreachable, .notFound:

@@ -53,7 +53,7 @@ struct JoinAttempt: Sendable {
     var dials: [DialID] = []
     /// The addresses that were tried.
     var triedAddresses: [SocketAddress] = []
-    /// What the last failed dial says about the attempt.
+    /// The most specific reason that a failed dial has given.
     var failure: AdmissionFailure = .notFound
     /// The protocol version of an incompatible inviter seen during the attempt.
     var otherVersion: UInt8?
