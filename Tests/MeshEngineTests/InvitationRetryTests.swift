@@ -138,6 +138,20 @@ struct InvitationRetryTests {
         }
     }
 
+    @Test("a join outlasts an outage of four seconds at any of its steps", arguments: 0...12, 0...1)
+    func outage(step: Int, form: Int) throws {
+        let world = try EngineWorld.room(1)
+        world.addNode(1, seed: 1)
+        world.hasMulticast = false
+        world.command(0, .openInvite(5))
+        let invite = try #require(world.nodes[0].engine.invites.first)
+        let (cut, end) = (world.sent.count + step, world.now + .seconds(4))
+        world.passes = { [unowned world] _, _ in world.sent.count <= cut || world.now >= end }
+        let target: JoinTarget = form == 0 ? .code(invite.code, near: nil) : .link(invite.link)
+        world.command(1, .join(6, target, at: [world.nodes[0].address]))
+        #expect(world.run { world.joined(1, 6) })
+    }
+
     @Test("the inviter sees the reservation, and can revoke it")
     func revoked() throws {
         let (world, code) = try failedJoin()

@@ -62,6 +62,8 @@ final class Dial {
     /// RETRY messages followed.
     var retries = 0
 
+    private static let guestResendInterval: Duration = .milliseconds(500)
+
     /// Creates a dial by `keys`, or else by `code`.
     init(
         _ id: DialID,
@@ -81,6 +83,8 @@ final class Dial {
         index = context.indices.unused(from: &context.secrets)
         clientNonce = context.secrets.identifier()
         resend = context.resendTimer(now: now)
+        // A member dials again at the next beacon, but a guest dials each address only once.
+        if mode != .member { resend = resend.repeating(every: Self.guestResendInterval) }
     }
 
     /// Whether the responder has replied at all.

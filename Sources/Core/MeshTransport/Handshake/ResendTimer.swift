@@ -14,6 +14,17 @@ struct ResendTimer {
         first = now
     }
 
+    /// Returns a timer with the same end, which fires every `interval` after its last offset.
+    func repeating(every interval: Duration) -> ResendTimer {
+        let last: Duration = offsets.last ?? .zero
+        let delays: [Duration] = sequence(first: interval) { $0 + interval }.prefix { $0 < timeout }
+        return ResendTimer(
+            offsets: offsets + delays.map { last + $0 },
+            timeout: timeout - (delays.last ?? .zero),
+            now: first
+        )
+    }
+
     /// When to send again; `nil` after the last time.
     var next: Instant? { step < offsets.count ? first + offsets[step] : nil }
     /// When no answer is expected any more.
