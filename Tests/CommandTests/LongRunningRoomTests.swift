@@ -17,7 +17,8 @@ struct LongRunningRoomTests {
             let write = try room[1].run("values", "set", "lock", "bob", "--if-absent")
             #expect(write.code == 1 && write.errors.contains("removed this node"))
         }
-        try room[1].shell("huddle join '\(room.link())'; huddle down; \(Self.up)")
+        #expect(try room[1].shell("huddle join '\(room.link())'").contains("joined room den with"))
+        try room[1].shell("huddle down; \(Self.up)")
         try room[1].eventually("huddle values get lock | grep -qx ada")
     }
 

@@ -39,7 +39,8 @@ extension Node {
         case .roomPhase(let phase): enter(phase)
         case .roomRecord(let record):
             if !record.name.isEmpty { stay.roomName = record.name }
-            storage.save(record, name: currentRoomName)
+            rememberRoomName()
+            storage.save(record, name: stay.roomName)
         case .store(let write):
             storage.write(write) { [weak self, loop] isStored in
                 loop.execute { [weak self] in
@@ -126,7 +127,9 @@ extension Node {
     private func enter(_ phase: RoomPhase) {
         lifeCycle.didReach(phase)
         switch phase {
-        case .joined: joinSharedSession()
+        case .joined:
+            rememberRoomName()
+            joinSharedSession()
         case .left(let exit):
             if exit == .evicted, let record = storage.record {
                 storage.save(record, name: stay.roomName, isEvicted: true)
@@ -137,6 +140,11 @@ extension Node {
         case .none: endMembership(.roomLeft)
         case .connecting: break
         }
+    }
+
+    /// Copies the name out of the room's state, which is gone by the time the node learns of its removal.
+    private func rememberRoomName() {
+        if !currentRoomName.isEmpty { stay.roomName = currentRoomName }
     }
 
     /// Ends everything that belongs to the room, so that its handles are inert from here on.

@@ -112,7 +112,7 @@ extension Node {
             )
         }
         switch await enter(.resuming, { .resumeRoom($0, record, state: state) }) {
-        case .joined?: return Room(node: self, name: record.name, membership: membership)
+        case .joined?: return Room(node: self, name: stay.roomName, membership: membership)
         case .joinFailed(_, .evicted)?: return nil
         case .joinFailed(_, let failure)?: throw HuddleError(failure)
         default: throw abandoned
