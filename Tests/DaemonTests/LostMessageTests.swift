@@ -134,6 +134,30 @@ struct LostMessageTests {
         }
     }
 
+    @Test("a gap precedes the first message of a publisher that was dropped")
+    func firstMessageWhileDropped() async throws {
+        try await Cluster.room(of: 3, policy: .majority) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 2), cluster.program(on: 1))
+            var seen: [String] = []
+            subscriber.onEvent = { kind, _ in seen.append(kind) }
+            subscriber.onMessage = { seen.append(String(decoding: $0.payload, as: UTF8.self)) }
+            try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
+            cluster.isolate(2)
+            for text in ["lost", "late"] {
+                try await cluster.ask(
+                    publisher,
+                    "messages.publish",
+                    ["channel": "c", "text": .string(text), "confirm": "accepted"]
+                )
+                try await cluster.run(for: .seconds(text == "lost" ? 36 : 1))
+            }
+            cluster.isolate(nil)
+            await cluster.machines[2].stop(isKilled: false)
+            try await cluster.run(for: .seconds(15))
+            #expect(seen.prefix(2) == ["gap", "late"])
+        }
+    }
+
     @Test("a subscriber is warned if a participant cannot learn of its join")
     func unannouncedSubscriber() async throws {
         try await Cluster.room(of: 2) { cluster in

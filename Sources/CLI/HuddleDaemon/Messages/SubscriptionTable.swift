@@ -210,7 +210,7 @@ actor SubscriptionTable: LoopActor {
             let (messages, areAwaited): ([Message], Bool) = feed.take(bytes: Self.chunkBytes)
             var sender: ParticipantID?
             for message in messages where exchange(&sender, with: message.from) != message.from {
-                entry.publishers.note(message.from)
+                if entry.publishers.note(message.from) { announceLoss(in: entry.number) }
             }
             await send(messages, areAwaited: areAwaited, in: entry, confirm: feed.confirm)
         }
