@@ -13,6 +13,14 @@ struct Dismissal: Sendable {
     var deadline: Instant
     /// Whether a person has declared this side the primary one meanwhile.
     var isAdopted: Bool = false
+
+    /// How long the target has to leave.
+    ///
+    /// A pause of either node inflates the timeout, and so can a target that delays its
+    /// acknowledgments. The limit keeps them from postponing the removal.
+    static func gracePeriod(roundTripTimeout: Duration) -> Duration {
+        min(.milliseconds(1500) + roundTripTimeout * 4, .seconds(8))
+    }
 }
 
 // Admits and removes members, and applies the roster to connections and views.
@@ -141,8 +149,9 @@ extension Engine {
                         $0.process.nodeID == target && view.isVoter($0.process)
                     }
             } ?? false
-        let wait: Duration =
-            .milliseconds(1500) + (endpoint.roundTripTimeout(to: target) ?? .zero) * 4
+        let wait: Duration = Dismissal.gracePeriod(
+            roundTripTimeout: endpoint.roundTripTimeout(to: target) ?? .zero
+        )
         let listed: Roster = roster.isOpen ? certifyPresent(in: roster, now: now) : roster
         dismissal = Dismissal(
             request: request,
