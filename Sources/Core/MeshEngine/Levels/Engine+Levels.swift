@@ -10,9 +10,11 @@ extension Engine {
     package var levelStatus: LevelStatus? {
         guard let roster, let view else { return nil }
         let listed: [ProcessID] = view.members.map(\.process)
-        let nodes: Set<NodeID> = Set(
-            roster.permanentMembers + (listed + links.map(\.process)).map(\.nodeID)
-        )
+        // The connection of a node that crashed while leaving outlasts its membership.
+        let connected: [NodeID] = links.map(\.process.nodeID).filter {
+            roster.isOpen || roster.members.contains($0)
+        }
+        let nodes: Set<NodeID> = Set(roster.permanentMembers + listed.map(\.nodeID) + connected)
         return LevelStatus(
             level: levels.required,
             members: nodes.sorted().map { node in
