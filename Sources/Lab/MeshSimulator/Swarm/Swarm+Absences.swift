@@ -100,7 +100,7 @@ extension Swarm {
         let others: [Int] = (0..<swarm.nodes).filter { $0 != swarm.anchor }.shuffled(using: &random)
         let (node, host, anchor): (Int, Int, Int) = (others[0], others[1], swarm.anchor)
         let cut: FaultAction = .partition(Partition(groups: [[node, host]]))
-        let steps: [FaultAction] = random.pick([
+        var steps: [FaultAction] = random.pick([
             // An inviter has missed the last departure.
             [
                 cut, .quit(node), .invite(node, by: host), .quit(node),
@@ -111,6 +111,13 @@ extension Swarm {
             // A member removes a key without knowing of its return.
             [cut, .quit(node), .invite(node, by: host), .remove(node, by: anchor), .heal],
         ])
+        if seed.mixed("swarm.removedInviter") < 25 {
+            // The inviter is removed by a member that knows nothing of the invitation.
+            steps = [
+                .remove(node, by: host), cut, .invite(node, by: host), .remove(host, by: anchor),
+                .heal,
+            ]
+        }
         var time: Instant = swarm.safety.lowerBound
         return steps.map { action in
             time += random.duration(in: .milliseconds(500)...(.milliseconds(2000)))
