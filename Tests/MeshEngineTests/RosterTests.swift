@@ -111,6 +111,46 @@ struct RosterTests {
         }
     }
 
+    @Test("a refusal names the guests of a removed member, and their guests")
+    func voidChain() {
+        var (roster, cutOff, void) = (room(), room(), VoidCertificates())
+        remove(2, by: 0, in: &roster)
+        for guest in 3...4 { cutOff.admit(keys[guest].nodeID, as: .member, by: keys[guest - 1]) }
+        let chain = cutOff.chain(of: keys[4].nodeID)
+        let inserted = (chain + chain).map { void.insert($0, voidedBy: roster) }
+        #expect(inserted == [false, false, true, true, false, false, false, false])
+        #expect(Set(void.revocations(with: roster).keys) == Set(keys[2...4].map(\.nodeID)))
+
+        roster.admit(keys[3].nodeID, as: .member, by: keys[0])
+        #expect(void.revocations(with: roster)[keys[3].nodeID] == nil)
+    }
+
+    @Test("a removed member cannot get members refused, or fill the memory")
+    func voidLimits() throws {
+        var (roster, cutOff, void) = (room(), room(), VoidCertificates())
+        remove(2, by: 0, in: &roster)
+        for key in keys {
+            let issued = cutOff.admit(key.nodeID, as: .member, by: keys[2], renews: true)
+            _ = void.insert(try #require(issued), voidedBy: roster)
+            #expect(roster.members.isDisjoint(with: void.revocations(with: roster).keys))
+        }
+        #expect(void.revocations(with: roster).count == VoidCertificates.limit + 1)
+    }
+
+    @Test("only an authentic certificate that a removal revokes counts as void")
+    func notVoid() throws {
+        var (roster, copy, void) = (room(), room(), VoidCertificates())
+        _ = roster.resign(keys[1])
+        remove(2, by: 0, in: &roster)
+        let ofDeparted = copy.admit(keys[3].nodeID, as: .member, by: keys[1])
+        var forged = copy.admit(keys[4].nodeID, as: .member, by: keys[2])
+        forged?.sign(as: keys[4], room: roster.secret.room)
+        for certificate in [ofDeparted, forged] {
+            let isVoid = void.insert(try #require(certificate), voidedBy: roster)
+            #expect(!isVoid)
+        }
+    }
+
     @Test("an introduction with a forged signature changes nothing")
     func forgedIntroduction() throws {
         var (roster, copy) = (room(), room())

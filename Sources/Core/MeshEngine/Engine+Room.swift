@@ -325,7 +325,7 @@ extension Engine {
 
     mutating func forgetRoom(now: Instant) {
         if let due = dismissal.take() { events.append(.removed(due.request, isDone: false)) }
-        roster = nil
+        (roster, voidCertificates) = (nil, VoidCertificates())
         for (request, isRead) in operations.abandon() {
             if isRead {
                 events.append(.readReady(request, .failure(.notJoined)))

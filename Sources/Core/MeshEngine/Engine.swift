@@ -37,6 +37,7 @@ package struct Engine: ~Copyable {
     /// The keys that belong to the room; `nil` outside one, and until a guest has received it.
     package internal(set) var roster: Roster?
     var rosterExchange: RosterExchange = RosterExchange()
+    var voidCertificates: VoidCertificates = VoidCertificates()
     /// The slots of the invitations that admit this node's programs.
     var programSlots: Set<UInt8> = []
     var dismissal: Dismissal?

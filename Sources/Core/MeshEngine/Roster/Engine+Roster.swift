@@ -58,11 +58,28 @@ extension Engine {
     /// Takes a certificate from a node that could not connect without it.
     mutating func receiveIntroduction(_ bytes: [UInt8], now: Instant) {
         var reader: ByteReader = ByteReader(bytes.raw)
-        guard var next = roster, let certificate = try? Certificate(reading: &reader),
-            next.accept(introduction: certificate)
-        else { return }
-        announce([certificate], in: next, now: now)
-        recordAddresses()
+        guard var next = roster, let certificate = try? Certificate(reading: &reader) else {
+            return
+        }
+        if next.accept(introduction: certificate) {
+            announce([certificate], in: next, now: now)
+            recordAddresses()
+        } else if voidCertificates.insert(certificate, voidedBy: next) {
+            updateAdmission(with: next, now: now)
+        }
+    }
+
+    /// Tells the endpoint which keys may connect, and what to answer those that are out of the room.
+    private mutating func updateAdmission(with roster: Roster, now: Instant) {
+        endpoint.setRoster(
+            roster.members,
+            revoked: voidCertificates.revocations(with: roster),
+            credential: roster.chain(of: process.nodeID).last.map {
+                Credential(serial: $0.serial, fingerprint: $0.fingerprint)
+            },
+            isOpen: roster.isOpen,
+            now: now
+        )
     }
 
     /// Releases the invitation that is reserved for this node.
@@ -212,15 +229,7 @@ extension Engine {
         guard next.digest != former?.digest else { return }
         let isRotated: Bool = next.secret.generation != next.firstSecret.generation
         endpoint.setRoom(next.secret, fallback: isRotated ? next.firstSecret : nil, now: now)
-        endpoint.setRoster(
-            next.members,
-            revoked: next.revocations,
-            credential: next.chain(of: process.nodeID).last.map {
-                Credential(serial: $0.serial, fingerprint: $0.fingerprint)
-            },
-            isOpen: next.isOpen,
-            now: now
-        )
+        updateAdmission(with: next, now: now)
         for node in next.departed.subtracting(former?.departed ?? []).sorted() {
             endpoint.confirmGuest(node, now: now)
         }

@@ -171,15 +171,25 @@ package struct Roster: Sendable {
     ///
     /// Its issuer must be a member now, so a key that has left cannot let anybody in this way.
     mutating func accept(introduction new: Certificate) -> Bool {
-        guard !certificates.contains(where: { $0.id == new.id }),
+        guard !contains(new),
             let issuer = certificates.first(where: { $0.id == new.parent })?.subject,
             members.contains(issuer)
         else { return false }
-        var next: Roster = self
-        next.merge(update(with: [new]))
+        let next: Roster = adding([new])
         guard next.valid.contains(new.id) else { return false }
         self = next
         return true
+    }
+
+    func contains(_ certificate: Certificate) -> Bool {
+        certificates.contains { $0.id == certificate.id }
+    }
+
+    /// Returns a copy with those of the certificates that are authentic.
+    func adding(_ new: [Certificate]) -> Roster {
+        var next: Roster = self
+        next.merge(update(with: new))
+        return next
     }
 
     /// What a refusal tells each key that was removed or has left.
