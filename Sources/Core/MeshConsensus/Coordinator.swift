@@ -382,7 +382,8 @@ struct Coordinator: Sendable {
         context.statistics.received += 1
         context.peers.add(process, view: context.view, now: context.now)
         if process.isDurable {
-            context.peers.update(process.tag) { $0.diskDelay = header.diskDelay }
+            let now: Instant = context.now
+            context.peers.update(process.tag) { $0.recordDiskDelay(header.diskDelay, now: now) }
         }
         route(inbound)
     }

@@ -4,6 +4,17 @@ import Testing
 @testable import MeshConsensus
 
 @Suite("Watching peers") struct PeerComponentTests {
+    @Test("a report of a slow disk expires, although its process is still heard")
+    func diskReport() {
+        var link = Link(process: peer(1), now: .zero)
+        link.recordDiskDelay(.seconds(4), now: .zero)
+        let slacks = [8, 10].map { seconds in
+            _ = link.recordPacket(isDirect: true, now: .zero + .seconds(seconds))
+            return link.slack(now: .zero + .seconds(seconds))
+        }
+        #expect(slacks == [.seconds(4), .zero])
+    }
+
     @Test("a silent leader is probed, and suspected only while another member is heard")
     func suspicion() {
         var context = Context.fixture(me: 2)

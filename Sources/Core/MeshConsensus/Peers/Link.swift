@@ -11,8 +11,8 @@ struct Link: Sendable {
     var timer: RoundTripTimer = RoundTripTimer()
     var path: RelayPath
     var beacon: BeaconTimer
-    /// How long the process says that its disk takes.
-    var diskDelay: Duration = .zero
+    /// How long the process last said that its disk takes, and until when that is believed.
+    private var diskReport: (nanoseconds: Int64, expiry: Instant) = (0, .zero)
     /// Whether the process last said that its disk may have lost something.
     var isStale: Bool = false
     var isShaky: Bool = false
@@ -32,20 +32,40 @@ struct Link: Sendable {
 
     /// The same as a number, which is much cheaper to compare across all links.
     func slackNanoseconds(now: Instant) -> Int64 {
-        let slack: Int64 = timer.slackNanoseconds + diskDelay.wholeNanoseconds
+        let slack: Int64 = timer.slackNanoseconds + diskNanoseconds(now: now)
         let silence: Int64 = now.nanoseconds &- lastHeard.nanoseconds
         return silence < Timeout.slackLifetime.nanoseconds(slack: slack) ? slack : 0
     }
 
     /// The slack for messages that wait for no disk.
-    func networkSlack(now: Instant) -> Duration { max(.zero, slack(now: now) - diskDelay) }
+    func networkSlack(now: Instant) -> Duration {
+        .nanoseconds(max(0, slackNanoseconds(now: now) - diskNanoseconds(now: now)))
+    }
+
+    private func diskNanoseconds(now: Instant) -> Int64 {
+        now < diskReport.expiry ? diskReport.nanoseconds : 0
+    }
+
+    /// Records the delay in a message's header.
+    ///
+    /// It expires, because a process can stay connected without sending another consensus message.
+    mutating func recordDiskDelay(_ delay: Duration, now: Instant) {
+        let nanoseconds: Int64 = delay.wholeNanoseconds
+        let lifetime: Int64 = Timeout.diskReportLifetime.nanoseconds(slack: nanoseconds)
+        diskReport = (nanoseconds, Instant(nanoseconds: now.nanoseconds + lifetime))
+    }
+
+    mutating func forgetDiskDelay() { diskReport.nanoseconds = 0 }
 
     mutating func connect(_ process: ProcessID, now: Instant) {
         if !isReachable { beacon.didConnect(now: now) }
         (self.process, isReachable) = (process, true)
     }
 
-    mutating func disconnect() { (isReachable, diskDelay) = (false, .zero) }
+    mutating func disconnect() {
+        isReachable = false
+        forgetDiskDelay()
+    }
 
     /// Records a packet, and returns whether it disproves a recent eviction.
     mutating func recordPacket(isDirect: Bool, now: Instant) -> Bool {
@@ -56,7 +76,8 @@ struct Link: Sendable {
 
     /// Discounts the silence so far and the last disk report, because this process was paused.
     mutating func resume(now: Instant) {
-        (lastHeard, diskDelay) = (now, .zero)
+        lastHeard = now
+        forgetDiskDelay()
         path.resume(now: now)
         detector.resume(now: now)
     }

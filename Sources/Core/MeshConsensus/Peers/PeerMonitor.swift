@@ -42,8 +42,8 @@ struct PeerMonitor: Sendable {
             context.peers.update(member.process.tag) {
                 if !next.departed.contains(member.process) { $0.detector.evict(now: now) }
                 $0.beacon.didLeaveView(now: now)
-                // A process whose disk hangs keeps its connection, but never corrects its last report.
-                ($0.isShaky, $0.diskDelay) = (false, .zero)
+                $0.isShaky = false
+                $0.forgetDiskDelay()
             }
         }
         for process in next.members.map(\.process) where process != context.me {

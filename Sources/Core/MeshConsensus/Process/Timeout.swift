@@ -197,6 +197,8 @@ struct Timeout: Sendable {
     /// How long a write may take before its process steps aside.
     static let hungWrite: Duration = .seconds(5)
     static let slowWriteLifetime: Duration = .seconds(5)
+    /// How long a peer's report of its disk's delay counts.
+    static let diskReportLifetime: Timeout = Timeout(5000)
     /// How long a restarted process looks for the others before its first campaign.
     static let discovery: Duration = .milliseconds(300)
     static let recoveryRetry: ClosedRange<Duration> = .milliseconds(40)...(.milliseconds(160))
