@@ -404,6 +404,9 @@ struct Coordinator: Sendable {
         }
         election.observe(epoch)
         switch inbound.message {
+        case .reject(let promised, _) where epoch == context.view?.epoch && promised > epoch:
+            pipeline.recordRejection(by: process)
+            perform(election.receive(inbound, electionStatus, &context))
         case .prevote, .would, .prepare, .promise, .reject:
             perform(election.receive(inbound, electionStatus, &context))
         case .offer(.manifest) where election.isFetching(from: process),

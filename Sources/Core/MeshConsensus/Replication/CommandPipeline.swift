@@ -205,6 +205,8 @@ struct CommandPipeline: Sendable {
         leader?.recordProgress(of: process, now: now)
     }
 
+    mutating func recordRejection(by process: ProcessID) { leader?.recordRejection(by: process) }
+
     /// Commits what a quorum holds, and answers the requests that waited for it.
     mutating func updateCommit(_ context: inout Context) {
         guard context.log.isActive, let index = leader?.commitIndex(context) else { return }

@@ -8,6 +8,8 @@ struct FollowerProgress: Sendable {
     let process: ProcessID
     /// Whether the follower has confirmed the view.
     private(set) var isInstalled: Bool = false
+    /// Whether it has promised a later view instead, so that no INSTALL on its way is worth waiting for.
+    private(set) var hasRejected: Bool = false
     private(set) var respondedAt: Instant
     /// The latest heartbeat that it answered, and the epoch that it had promised then.
     private(set) var answered: UInt32 = 0
@@ -33,7 +35,7 @@ struct FollowerProgress: Sendable {
 
     /// Returns whether it has stopped on its way into the view, whose INSTALL may take until `arrival`.
     func isStalled(after arrival: Instant, _ context: Context) -> Bool {
-        !isInstalled && context.now > arrival
+        !isInstalled && (hasRejected || context.now > arrival)
             && context.now - progressAt > context.timeout(.memberInstall, for: process)
     }
 
@@ -51,6 +53,8 @@ struct FollowerProgress: Sendable {
     mutating func recordResponse(now: Instant) { respondedAt = now }
 
     mutating func recordProgress(now: Instant) { progressAt = now }
+
+    mutating func recordRejection() { hasRejected = true }
 
     mutating func recordInstall(through head: UInt64, now: Instant) {
         guard !isInstalled else { return }

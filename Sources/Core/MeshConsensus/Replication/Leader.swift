@@ -77,7 +77,7 @@ struct Leader: Sendable {
 
     /// Returns whether a large INSTALL is on its way to a follower, which cannot answer in this view yet.
     private func isReceivingView(_ follower: FollowerProgress, _ context: Context) -> Bool {
-        guard !follower.isInstalled, announcer.install.isLarge,
+        guard !follower.isInstalled, announcer.install.isLarge, !follower.hasRejected,
             let link = context.peers[follower.process.tag]
         else { return false }
         return context.now - link.lastHeard < context.detection.suspicion(link)
@@ -223,6 +223,11 @@ struct Leader: Sendable {
     /// Records that a follower is catching up.
     mutating func recordProgress(of process: ProcessID, now: Instant) {
         followers.update(process.tag) { $0.recordProgress(now: now) }
+    }
+
+    /// Records that a follower has rejected the view's INSTALL.
+    mutating func recordRejection(by process: ProcessID) {
+        followers.update(process.tag) { $0.recordRejection() }
     }
 
     /// Takes the answer to a heartbeat, and returns whether it acknowledges entries.
