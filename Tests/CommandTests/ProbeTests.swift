@@ -5,12 +5,17 @@ import Testing
 
 @Suite("huddle ping and perf report true figures", .sideBySide)
 struct ProbeTests {
-    private func withRoom(_ body: (_ ada: Home, _ ben: Home) throws -> Void) throws {
+    /// The `fault` is set before Ben joins, because a sudden long delay would make him look unreachable.
+    private func withRoom(
+        fault: String? = nil,
+        _ body: (_ ada: Home, _ ben: Home) throws -> Void
+    ) throws {
         let (ada, ben) = (try Home(), try Home())
         defer { for home in [ada, ben] { home.remove() } }
         let link = try ada.shell(
             "huddle up --loopback --detach --name ada >&2; huddle invite --link"
         )
+        if let fault { try ada.shell("huddle fault set '\(fault)'") }
         try ben.shell("huddle up --loopback --detach --no-room --name ben")
         try ben.shell("huddle join '\(link.dropLast())'")
         try ada.shell("timeout 60 sh -c 'until huddle ping ben --count 1; do sleep .1; done'")
@@ -58,8 +63,7 @@ struct ProbeTests {
 
     @Test("probes that a sender drops are not loss")
     func senderDrops() throws {
-        try withRoom { ada, _ in
-            try ada.shell("huddle fault set 'delay 400ms'")
+        try withRoom(fault: "delay 400ms") { ada, _ in
             let output = try ada.shell(
                 "huddle ping ben --lane fast --count 50 --interval 5ms --size 2000 --json"
             )
