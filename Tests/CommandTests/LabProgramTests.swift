@@ -172,7 +172,13 @@ struct LabProgramTests {
         )
     }
 
-    @Test("a history that omits lines says so")
+    @Test(
+        "a history that omits lines says so",
+        .enabled(
+            if: ProcessInfo.processInfo.environment["ASAN_OPTIONS"] == nil,
+            "a sanitized build cannot read 32 MiB of JSON within the longest grace time"
+        )
+    )
     func longHistory() throws {
         let home = try Home()
         defer { home.remove() }
