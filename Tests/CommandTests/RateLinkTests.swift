@@ -38,16 +38,18 @@ struct RateLinkTests {
     )
     func link() throws {
         guard let rows = try rows("tcp", "--rate", "10", "--seconds", "4") else { return }
-        #expect(rows.count == 6)
+        #expect(rows.count == 8)
         let alone = try #require(rows["10 Mbit/s, alone"]?.ratio)
         #expect(0.7...1.02 ~= alone)
         // The queue has room for 20 ms, which a flow that fills it would take.
         let queue = try #require(rows["10 Mbit/s, alone, queue"]?.figure)
         #expect(queue < 12)
         for order in ["before", "after"] {
-            let share = try #require(rows["10 Mbit/s, begun \(order) TCP"]?.ratio)
-            // Four seconds tell that neither is starved; what the shares are, minutes tell.
-            #expect(0.05...20 ~= share, "begun \(order)")
+            for path in ["", ", 2 ms round trip"] {
+                let share = try #require(rows["10 Mbit/s, begun \(order) TCP\(path)"]?.ratio)
+                // Four seconds tell that neither is starved; what the shares are, minutes tell.
+                #expect(0.05...20 ~= share, "begun \(order)\(path)")
+            }
         }
         // At the old rate the queue would stay full for ever.
         let time = try #require(rows["10 Mbit/s to a tenth, queue is short"]?.figure)
