@@ -291,8 +291,41 @@ import Testing
         room.run(.seconds(3))
         // The clocks may have found each other a moment ago only.
         #expect(room.skew ?? .infinity < 15)
-        room.perform(.pause, on: count - 1)
-        room.run(.milliseconds(500))
-        #expect(room.places.isEmpty && Set(room.frames).count == 1)
+        // Random loss sets no bound on the number of retries, so only a lossless pause has a tight deadline.
+        try pauseTime(in: room, on: count - 1)
+        var lossless = Self.shaky
+        lossless.loss = LinkConditions().loss
+        room.world.faults.setAll(lossless)
+        room.perform(.play, on: 0)
+        try room.wait("all run again") { room.places.count == count }
+        room.run(.seconds(1))
+        #expect(try pauseTime(in: room, on: count - 1) <= .milliseconds(250))
+    }
+
+    @Test("with 5 % loss, 199 in 200 pauses stop all players within 500 ms")
+    func pausesUnderLoss() throws {
+        var times: [Duration] = []
+        for seed in 1...(Self.isLong ? 40 : 1) as ClosedRange<UInt64> {
+            let room = try PlaybackRoom(4, seed: seed)
+            room.world.faults.setAll(Self.shaky)
+            for round in 0..<50 {
+                room.perform(.play, on: 0)
+                try room.wait("all run") { room.places.count == 4 }
+                room.run(.milliseconds(500))
+                times.append(try pauseTime(in: room, on: 1 + round % 3))
+            }
+        }
+        #expect(times.count { $0 > .milliseconds(500) } <= times.count / 200)
+    }
+
+    /// Pauses on one node, and returns the time until all players show the same still frame.
+    @discardableResult
+    private func pauseTime(in room: PlaybackRoom, on index: Int) throws -> Duration {
+        let start = room.world.time
+        room.perform(.pause, on: index)
+        try room.wait("all stop on one frame", within: .seconds(2)) {
+            room.places.isEmpty && Set(room.frames).count == 1
+        }
+        return room.world.time - start
     }
 }
