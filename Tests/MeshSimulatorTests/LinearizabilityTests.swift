@@ -289,8 +289,23 @@ import Testing
     func void() {
         var history = Self.split()
         history.call(1, .write(5), on: 7, by: Self.a)
-        history.void(1)
+        history.void(1, at: Self.at(1, 2))
         Self.done(2, .read, .held(5), at: Self.at(1, 3), in: &history)
+        #expect(throws: Violation.self) { try history.check() }
+    }
+
+    @Test("a call runs once on a branch, even if nobody reads it", arguments: [true, false])
+    func runsTwice(isRefused: Bool) throws {
+        var history = Self.split()
+        history.call(1, .write(5), on: 7, by: Self.a)
+        if isRefused {
+            history.void(1, at: Self.at(3, 7))
+        } else {
+            history.answer(1, .done, at: Self.at(3, 7))
+        }
+        history.apply(1, at: Self.at(2, 6))
+        try history.check()
+        history.apply(1, at: Self.at(1, 3))
         #expect(throws: Violation.self) { try history.check() }
     }
 }

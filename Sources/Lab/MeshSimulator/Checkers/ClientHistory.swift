@@ -22,8 +22,10 @@ package struct ClientHistory: Sendable {
         var answered: Position?
         /// Where else it was seen to take effect: on other branches, or without an answer.
         var applied: [Position] = []
-        var isVoid = false
+        /// Where the room refused it.
+        var refused: Position?
 
+        var isVoid: Bool { refused != nil }
         var isRead: Bool { action == .read }
     }
 
@@ -91,9 +93,9 @@ package struct ClientHistory: Sendable {
         records[place].answered = position
     }
 
-    /// The operation surely has no effect.
-    package mutating func void(_ id: UInt64) {
-        if let place = places[id] { records[place].isVoid = true }
+    /// The client heard that the room refused its operation at `position`, so it has no effect.
+    package mutating func void(_ id: UInt64, at position: Position) {
+        if let place = places[id] { records[place].refused = position }
     }
 
     /// The log shows the operation's effect at `position`, whatever its client hears.
@@ -127,6 +129,7 @@ package struct ClientHistory: Sendable {
 
     /// Checks everything that was heard so far.
     package mutating func check() throws(Violation) {
+        for record in records { try checkSingleRun(of: record) }
         let effects = self.effects()
         var pending = branches.children(of: .zero).map { ($0.epoch, Registers()) }
         while let (epoch, before) = pending.popLast() {
@@ -146,6 +149,19 @@ package struct ClientHistory: Sendable {
             }
             for child in children { pending.append((child.epoch, registers)) }
             for register in registers.doubtful.sorted() { try search(register, epoch) }
+        }
+    }
+
+    /// Checks that an operation had no effect before its answer, on the branch that gave the answer.
+    private func checkSingleRun(of record: Record) throws(Violation) {
+        guard let answered = record.answered ?? record.refused else { return }
+        for earlier in record.applied where earlier < answered {
+            guard let end = branches.path(to: answered.epoch)[earlier.epoch], earlier.index <= end
+            else { continue }
+            throw Violation(
+                Self.invariant,
+                "\(record.action) of \(record.client) ran at \(earlier) and again at \(answered)"
+            )
         }
     }
 

@@ -101,7 +101,7 @@ extension EngineRun {
         case .refused(.versionMismatch(let current)):
             let outcome = current == nil ? Linearizability.Outcome.held(0) : .refused
             return history.answer(request, outcome, at: committed.position)
-        case .refused: return history.void(request)
+        case .refused: return history.void(request, at: committed.position)
         case .done, .joined, .stored, .counted, .merged, .appended:
             history.answer(request, .done, at: committed.position)
         }
