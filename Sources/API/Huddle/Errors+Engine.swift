@@ -64,6 +64,13 @@ extension HuddleError {
                 commandHint: "run 'huddle status' to see the cause"
             )
             mayTakeEffect = true
+        case .refused(.originExpired):
+            self.init(
+                .suspended,
+                "the request may or may not have taken effect: the room no longer has its result",
+                hint: "read the current state before you try again"
+            )
+            mayTakeEffect = true
         case .refused(let error):
             self.init(.suspended, "the room cannot accept this request now: \(error)")
         }

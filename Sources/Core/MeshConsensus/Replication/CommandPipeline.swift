@@ -53,6 +53,7 @@ struct CommandPipeline: Sendable {
     mutating func didInstallView(_ context: inout Context) {
         resign(&context)
         follower.didInstallView()
+        requests.didInstallView(context)
     }
 
     mutating func resume(now: Instant) { leader?.resume(now: now) }
@@ -100,6 +101,7 @@ struct CommandPipeline: Sendable {
     /// Passes the requests that are due to the leader.
     mutating func tickRequests(_ context: inout Context) {
         guard !requests.isIdle, context.log.isMember else { return }
+        requests.failForgotten(&context)
         if let leader = otherLeader(context) { return requests.send(to: leader, &context) }
         guard isAdmitting(context) else { return }
         let floor: UInt64 = requests.floor(context)
@@ -113,6 +115,7 @@ struct CommandPipeline: Sendable {
 
     private func otherLeader(_ context: Context) -> ProcessID? {
         !context.isLeading && (context.log.isActive || context.log.isViewCommitted)
+            && !requests.retryGuard.blocksRetries(context)
             ? context.view?.leader : nil
     }
 

@@ -31,6 +31,7 @@ struct RequestTracker: Sendable {
     private var reads: [Read] = []
     private var lastTicket: UInt64 = 0
     private var lastSequence: UInt64 = 0
+    private(set) var retryGuard: RetryGuard = RetryGuard()
 
     var isIdle: Bool { writes.isEmpty && reads.isEmpty }
     var summary: String { "pending \(writes.count), reads \(reads.count)" }
@@ -90,6 +91,18 @@ struct RequestTracker: Sendable {
         writes = writes.map { Write(ticket: $0.ticket, command: $0.command, sentAt: overdue) }
         for index in reads.indices where reads[index].level == .linearizable {
             (reads[index].sentAt, reads[index].position) = (overdue, nil)
+        }
+    }
+
+    mutating func didInstallView(_ context: Context) {
+        retryGuard.didInstallView(newestPending: writes.last?.command.sequence, context)
+    }
+
+    /// Fails the commands that may have run, and whose results the room has dropped.
+    mutating func failForgotten(_ context: inout Context) {
+        guard let newest = retryGuard.takeForgotten(context) else { return }
+        for write in writes where write.command.sequence <= newest {
+            complete(write.command.sequence, with: .failure(.originExpired), &context)
         }
     }
 
