@@ -9,6 +9,8 @@ package struct RoomSession: Hashable, Sendable {
     package let initiator: ProcessID
     /// The entry of the log that started it.
     package let startedAt: Position
+    /// The merge entry that brought the session here from another branch; zero if none did.
+    var broughtAt: Position = .zero
     /// How long it lives.
     package internal(set) var lifetime: SessionLifetime
     /// The place of which the room has one; empty for none.

@@ -20,6 +20,7 @@
 //   unlisted u32
 //   leases, in version 2:  locks (see LockTable) · for each session, the indexes of its ephemeral values
 //   revisions, unless all are zero:   position … of each journal record, in the order above
+//                                     then, unless all are zero, the broughtAt position of each session
 
 import MeshTimeline
 package import MeshWire
@@ -46,10 +47,7 @@ extension RoomState {
         for conflict in conflicts.conflicts { conflict.write(to: &writer) }
         writer.write(conflicts.unlisted)
         if hasLeases { writeLeases(to: &writer) }
-        let revisions: [Position] = sessions.flatMap { $0.journal.map(\.revision) }
-        if revisions.contains(where: { $0 != .zero }) {
-            for revision in revisions { writer.write(revision) }
-        }
+        for revision in revisions { writer.write(revision) }
         return writer.bytes
     }
 
@@ -106,6 +104,15 @@ extension RoomState {
         self = restored
     }
 
+    /// The positions that end a snapshot.
+    private var revisions: [Position] {
+        var positions: [Position] = sessions.flatMap { $0.journal.map(\.revision) }
+        if sessions.contains(where: { $0.broughtAt != .zero }) {
+            positions += sessions.map(\.broughtAt)
+        }
+        return positions.allSatisfy { $0 == .zero } ? [] : positions
+    }
+
     private var hasLeases: Bool {
         locks != LockTable() || sessions.contains { !$0.values.ephemeralKeys.isEmpty }
     }
@@ -145,9 +152,12 @@ extension RoomState {
                 sessions[session].journal[record].revision = try reader.readPosition()
             }
         }
-        guard sessions.contains(where: { $0.journal.contains { $0.revision != .zero } }) else {
-            throw .invalid(at: start)
+        guard reader.remaining > 0 else {
+            guard !revisions.isEmpty else { throw .invalid(at: start) }
+            return
         }
+        for session in sessions.indices { sessions[session].broughtAt = try reader.readPosition() }
+        guard sessions.contains(where: { $0.broughtAt != .zero }) else { throw .invalid(at: start) }
     }
 }
 

@@ -18,12 +18,15 @@ struct RevisionComparison {
 
     let history: SharedHistory
 
-    /// Compares two different values; `isSameSession` says that one entry started both their sessions.
-    func compare(winner: StoredValue?, loser: StoredValue?, isSameSession: Bool) -> Verdict {
+    /// Compares the values of a key that differs between the winner's session and the loser's.
+    func compare(_ key: String, winner ours: RoomSession, loser theirs: RoomSession) -> Verdict {
         func isKnown(_ value: StoredValue, to side: SharedHistory.Side) -> Bool? {
-            self.isKnown(value.version, to: side, isSameSession: isSameSession)
+            // A session that a merge brings keeps the revisions that its values had on their branch.
+            let arrival: Position = max(value.version, (side == .winner ? theirs : ours).broughtAt)
+            let isSameSession: Bool = ours.startedAt == theirs.startedAt
+            return self.isKnown(value.version, to: side, arrival: isSameSession ? arrival : nil)
         }
-        switch (winner, loser) {
+        switch (ours.values[key], theirs.values[key]) {
         case (nil, nil): return .keepWinners
         case (let winner?, nil):
             return isKnown(winner, to: .loser).map { $0 ? .takeLosers : .keepWinners } ?? .undecided
@@ -42,19 +45,21 @@ struct RevisionComparison {
     func hasSeen(_ record: JournalRecord, on side: SharedHistory.Side, isSameSession: Bool) -> Bool
     {
         record.revision != .zero
-            && isKnown(record.revision, to: side, isSameSession: isSameSession) == true
+            && isKnown(record.revision, to: side, arrival: isSameSession ? record.revision : nil)
+                == true
     }
 
     /// Returns whether a branch has seen a revision of the other one, or `nil` if that cannot be told.
+    ///
+    /// `arrival` is the entry that gave the other branch this revision, if both have the same session.
     private func isKnown(
         _ revision: Position,
         to side: SharedHistory.Side,
-        isSameSession: Bool
+        arrival: Position?
     ) -> Bool? {
         let writer: SharedHistory.Side = side == .winner ? .loser : .winner
         guard let known = history.contains(revision, on: side) else {
-            return isSameSession
-                && history.precedesSharedView(revision, on: writer) ? true : nil
+            return arrival.map { history.precedesSharedView($0, on: writer) } == true ? true : nil
         }
         // A merge gives a new revision to a value that the other branch may have had.
         let isCopy: Bool = history.isMerge(revision, on: writer)

@@ -73,6 +73,7 @@ extension RoomState {
             return participant
         }
         session.keep(known)
+        session.broughtAt = position
         for index in session.journal.indices { session.journal[index].revision = position }
         let index = sessions.firstIndex { session.id < $0.id } ?? sessions.count
         sessions.insert(session, at: index)

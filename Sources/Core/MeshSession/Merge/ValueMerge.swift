@@ -162,9 +162,9 @@ struct ValueMerge {
             return
         }
         var verdict: RevisionComparison.Verdict = revisions.compare(
-            winner: ours,
-            loser: theirs,
-            isSameSession: session.startedAt == mine.startedAt
+            key,
+            winner: mine,
+            loser: session
         )
         if theirs == nil, verdict == .keepWinners, deleted.contains(slot) { verdict = .conflict }
         if ours == nil, verdict == .takeLosers, repeated.mayHaveWritten(slot) {
