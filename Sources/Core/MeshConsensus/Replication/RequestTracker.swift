@@ -62,6 +62,7 @@ struct RequestTracker: Sendable {
         guard writes.count < ConsensusLimits.pending else { throw .busy }
         let ticket: Ticket = takeTicket()
         lastSequence = command.sequence
+        if writes.isEmpty { retryGuard.didBecomeBusy(context) }
         writes.append(
             Write(ticket: ticket, command: command, sentAt: context.now - Timeout.overdue)
         )

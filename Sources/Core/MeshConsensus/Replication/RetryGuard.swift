@@ -7,6 +7,13 @@ import MeshWire
 struct RetryGuard: Sendable {
     /// The newest sequence number that was pending during an absence, until the new view commits.
     private var newestPending: UInt64?
+    /// How many processes had left the room when the oldest pending command was submitted.
+    private var departuresBefore: Int = 0
+
+    /// Records that a command was submitted while no other was pending.
+    mutating func didBecomeBusy(_ context: Context) {
+        departuresBefore = context.log.replica.tombstones.count
+    }
 
     /// Records the pending commands if this process may have been left out of an earlier view.
     mutating func didInstallView(newestPending sequence: UInt64?, _ context: Context) {
@@ -32,12 +39,22 @@ struct RetryGuard: Sendable {
         return isNearLimit(context) ? sequence : nil
     }
 
-    /// Whether the room holds enough results to have dropped some.
+    /// Whether the room may have held enough results to drop some while the commands were pending.
     ///
-    /// Half the limit leaves a margin for processes that have left since, and taken theirs with them.
+    /// Processes that have left since took their results with them, so they count too. Half the limit
+    /// leaves a margin for a count that was taken on another branch.
     private func isNearLimit(_ context: Context) -> Bool {
-        let replica: Replica = context.log.replica
-        let unapplied: Int = Int(clamping: context.log.head - replica.applied.index)
-        return replica.origins.records.count + unapplied >= context.log.retention.absentOrigins / 2
+        let (replica, limits): (Replica, RetentionLimits) = (
+            context.log.replica, context.log.retention
+        )
+        guard replica.tombstones.count < limits.tombstones else { return true }
+        var count: Int =
+            replica.origins.records.count + max(replica.tombstones.count - departuresBefore, 0)
+        for entry in context.log.chain.entries.reversed() {
+            guard entry.position.index > replica.applied.index else { break }
+            if case .merge(let record) = entry.body { count += record.origins.count }
+            count += 1
+        }
+        return count >= limits.absentOrigins / 2
     }
 }
