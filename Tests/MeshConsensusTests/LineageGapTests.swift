@@ -22,7 +22,7 @@ struct LineageGapTests {
                 hash: .zero,
                 until: $0 == counters.upperBound ? .max : $0 * 10,
                 parents: $0 == 1 ? [] : [epoch($0 - 1)],
-                tags: [],
+                tags: [1],
                 isOwn: true
             )
         }
@@ -32,8 +32,15 @@ struct LineageGapTests {
         }
         absences.add(records, unlessIn: nil, limit: 64)
         return Lineage(
-            views: views.trimmed(toNewest: newest, keeping: absences),
+            views: views.trimmed(toNewest: newest, keeping: absences.records),
             head: counters.upperBound * 10
+        )
+    }
+
+    private func compare(_ winner: Lineage, _ loser: Lineage) -> SharedHistory {
+        SharedHistory(
+            winner: BranchMemory(history: winner, absences: Absences(), members: []),
+            loser: BranchMemory(history: loser, absences: Absences(), members: [])
         )
     }
 
@@ -60,7 +67,7 @@ struct LineageGapTests {
         )
         room.views = first + [sibling] + room.views
         room.views[2].until = 30
-        #expect(Fork(room, history(1...22, fork: 20, newest: 22)) == .unknown)
+        #expect(compare(room, history(1...22, fork: 20, newest: 22)).fork == nil)
     }
 
     @Test(
@@ -71,8 +78,8 @@ struct LineageGapTests {
         #expect(room.views.count == 16)
         for last: UInt64 in 47...50 {
             let laptop = history(1...300, fork: last, newest: 4, absentSince: [11, last + 1])
-            #expect(Fork(room, laptop) == .at(position(last)))
-            #expect(Fork(laptop, room) == .at(position(last)))
+            #expect(compare(room, laptop).fork == position(last))
+            #expect(compare(laptop, room).fork == position(last))
         }
     }
 
@@ -80,8 +87,8 @@ struct LineageGapTests {
     func olderViews() {
         let room = history(1...500, newest: 4, absentSince: [11])
         let laptop = history(1...60, fork: 50, newest: 128)
-        #expect(Fork(room, laptop) == .unknown)
-        let shared = SharedHistory(winner: room, loser: laptop, fork: .unknown)
+        let shared = compare(room, laptop)
+        #expect(shared.fork == nil)
         #expect(shared.contains(position(3), on: .winner) == true)
         #expect(shared.contains(position(40), on: .winner) == nil)
         #expect(shared.contains(position(499), on: .loser) == false)
@@ -92,8 +99,7 @@ struct LineageGapTests {
         var room = history(1...500, newest: 4, absentSince: [51])
         let laptop = history(1...60, fork: 50, newest: 16)
         func precedes() -> Bool {
-            SharedHistory(winner: room, loser: laptop, fork: Fork(room, laptop))
-                .precedesSharedView(position(20), on: .winner)
+            compare(room, laptop).precedesSharedView(position(20), on: .winner)
         }
         #expect(precedes())
         for index in room.views.indices.dropLast(4) { room.views[index].isOwn = false }
@@ -125,9 +131,9 @@ struct LineageGapTests {
         var merged = laptop.views.suffix(5)
         for index in merged.indices { merged[index].isOwn = false }
         room.views.insert(contentsOf: merged, at: 29)
-        room.views = room.views.trimmed(toNewest: 2, keeping: Absences())
+        room.views = room.views.trimmed(toNewest: 2, keeping: [])
         #expect(room.views.map(\.epoch.counter) == [20, 29, 25, 30])
-        let shared = SharedHistory(winner: room, loser: laptop, fork: Fork(room, laptop))
+        let shared = compare(room, laptop)
         #expect(shared.precedesSharedView(position(3), on: .winner))
     }
 
@@ -136,7 +142,7 @@ struct LineageGapTests {
         var views = history(1...30, newest: 128).views
         views[29].parents.insert(views[9].epoch, at: 0)
         #expect(
-            views.trimmed(toNewest: 2, keeping: Absences()).map(\.epoch.counter) == [10, 29, 30]
+            views.trimmed(toNewest: 2, keeping: []).map(\.epoch.counter) == [10, 29, 30]
         )
     }
 
@@ -160,25 +166,26 @@ struct LineageGapTests {
         #expect(decoded == absences)
     }
 
-    @Test("a dropped absence casts doubt only on forks with nodes that are not on record")
-    func forgottenFork() {
+    @Test("a record rules out that a forgotten branch from the same view was the absent node's")
+    func forgottenSibling() {
         let (known, unknown) = (NodeID(words: (11, 0, 0, 0)), NodeID(words: (12, 0, 0, 0)))
         var absences = Absences()
         let since = Epoch(counter: 11, proposer: 1)
         absences.add([.init(node: known, since: since, isDurable: true)], unlessIn: nil, limit: 1)
-        func isInDoubt(_ members: [NodeID]) -> Bool {
-            let room = history(1...500, newest: 4, absentSince: [11])
+        var room = history(1...500, newest: 4, absentSince: [11])
+        func fork(with members: [NodeID]) -> Position? {
             let laptop = history(1...14, fork: 10, newest: 128)
-            return BranchMemory(history: room, absences: absences, members: [])
-                .mayHaveForgottenFork(
-                    with: BranchMemory(history: laptop, absences: Absences(), members: members)
-                )
+            return SharedHistory(
+                winner: BranchMemory(history: room, absences: absences, members: []),
+                loser: BranchMemory(history: laptop, absences: Absences(), members: members)
+            ).fork
         }
-        #expect(!isInDoubt([known, unknown]))
-        absences.forget(through: 9)
-        #expect(!isInDoubt([known, unknown]))
+        #expect(fork(with: [unknown]) == position(10))
+        room.views[room.views.count - 4].parents.append(position(10).epoch)
+        #expect(fork(with: [known]) == position(10))
+        #expect(fork(with: [unknown]) == nil && fork(with: [known, unknown]) == nil)
         absences.forget(through: 40)
-        #expect(!isInDoubt([known]) && isInDoubt([known, unknown]))
+        #expect(fork(with: [known]) == nil)
     }
 
     @Test("a first view that is kept does not make a history complete")

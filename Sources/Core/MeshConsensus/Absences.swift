@@ -15,12 +15,12 @@ struct Absences: Hashable, Sendable {
 
     /// Sorted by node.
     private(set) var records: [Record] = []
-    /// No absence that began after the view with this counter was forgotten; zero if none was at all.
+    /// The counter up to which the history's account of its views is incomplete; zero if it is not.
+    ///
+    /// It rises when the record of a node with a disk is dropped, and when a merge brings back forgotten views.
     private(set) var forgottenThrough: UInt64 = 0
 
-    func contains(_ node: NodeID) -> Bool { records.contains { $0.node == node } }
-
-    /// Notes that absences which began up to the view with this counter may be missing.
+    /// Notes that what is on record up to the view with this counter may be incomplete.
     mutating func forget(through counter: UInt64) {
         forgottenThrough = max(forgottenThrough, counter)
     }
@@ -33,6 +33,42 @@ struct Absences: Hashable, Sendable {
         add(lost, unlessIn: next, limit: limit)
     }
 
+    /// Adds the absences of a merged branch; `history` has the views of both branches.
+    ///
+    /// Of two records of a node, the one with the higher epoch need not be the later one, because
+    /// failed elections skip counters. If neither follows the other, one counts as forgotten.
+    mutating func merge(_ other: Absences, in history: Lineage, unlessIn view: View?, limit: Int) {
+        forget(through: other.forgottenThrough)
+        var ancestors: [Epoch: Set<Epoch>] = [:]
+        func follows(_ later: Record, _ earlier: Record) -> Bool {
+            history.parents(of: later.since).allSatisfy { parent in
+                let past: Set<Epoch> = ancestors[parent] ?? history.past(of: [parent])
+                ancestors[parent] = past
+                return past.isSuperset(of: history.parents(of: earlier.since))
+            }
+        }
+        var added: [Record] = []
+        for theirs in other.records {
+            guard let index = records.firstIndex(where: { $0.node == theirs.node }) else {
+                added.append(theirs)
+                continue
+            }
+            let own: Record = records[index]
+            guard own.since != theirs.since else { continue }
+            let (low, high): (Record, Record) =
+                own.since < theirs.since ? (own, theirs) : (theirs, own)
+            if follows(high, low) {
+                records[index] = high
+            } else if follows(low, high) {
+                records[index] = low
+            } else {
+                records[index] = high
+                forget(through: low.since.counter)
+            }
+        }
+        add(added, unlessIn: view, limit: limit)
+    }
+
     /// Keeps the latest absence of each node; over the limit, those without disks and the oldest go first.
     mutating func add(_ others: [Record], unlessIn view: View?, limit: Int) {
         var known: Set<NodeID> = Set((view?.members ?? []).map(\.process.nodeID))
@@ -41,7 +77,9 @@ struct Absences: Hashable, Sendable {
             .filter { known.insert($0.node).inserted }
         let ranked: [Record] = latest.filter(\.isDurable) + latest.filter { !$0.isDurable }
         records = ranked.prefix(limit).sorted { $0.node < $1.node }
-        for dropped in ranked.dropFirst(limit) { forget(through: dropped.since.counter) }
+        for dropped in ranked.dropFirst(limit) where dropped.isDurable {
+            forget(through: dropped.since.counter)
+        }
     }
 }
 

@@ -201,19 +201,9 @@ struct BranchMerger {
         }
         let branch = handed.branch
         let listed: Lineage = Lineage(views: ours.lineage, head: log.head)
-        let (mine, other): (BranchMemory, BranchMemory) = (memory(listed), handed.memory)
-        let isForgotten: Bool =
-            mine.mayHaveForgottenFork(with: other) || other.mayHaveForgottenFork(with: mine)
-        let fork: Fork = isForgotten ? .unknown : Fork(handed.history, listed)
+        let shared: SharedHistory = SharedHistory(winner: memory(listed), loser: handed.memory)
         let history: Lineage = listed.filled(from: handed.history)
-        let base: (any StateMachine)? =
-            switch fork {
-            case .genesis: source.pristine
-            case .unknown: nil
-            case .at(let position):
-                source.checkpoints.first { $0.applied == position }?.machine
-                    ?? (branch.base?.position == position ? handed.base : nil)
-            }
+        let base: (any StateMachine)? = shared.fork.flatMap { state(at: $0, or: handed) }
         var fates: [MergedCommand] = []
         var planned: [(place: Int, command: LosingBranch.BranchCommand)] = []
         for former in branch.commands where !history.covers(former.position) {
@@ -253,12 +243,6 @@ struct BranchMerger {
             fates.append(fate)
         }
         let buried = branch.buried.filter { !ours.isBuried($0) }
-        let shared = SharedHistory(
-            winner: listed,
-            loser: handed.history,
-            fork: fork,
-            isForgotten: isForgotten
-        )
         let plan = ours.machine.plan(
             LosingBranch(
                 base: base,
@@ -273,26 +257,38 @@ struct BranchMerger {
         for ((place, _), outcome) in zip(planned, plan.outcomes) {
             fates[place].outcome = outcome
         }
+        let taken: [LineageView] = branch.views.filter {
+            !history.covers(Position(epoch: $0.epoch, index: $0.until))
+        }
+        var absences: Absences = absences(of: branch, entering: ours)
+        for epoch in shared.regained(adding: taken, to: listed, from: handed.history) {
+            absences.forget(through: epoch.counter)
+        }
         let record = MergeRecord(
             winner: winner,
             loser: branch.epoch,
-            fork: fork.position,
+            fork: shared.fork ?? .zero,
             head: branch.head,
-            views: branch.views.filter {
-                !history.covers(Position(epoch: $0.epoch, index: $0.until))
-            },
+            views: taken,
             buried: buried,
             estranged: branch.estranged,
             origins: branch.origins.filter { ours.origins.record(of: $0.origin) != $0 },
             commands: fates,
             isComplete: branch.isComplete,
             patch: plan.patch,
-            absences: absences(of: branch, entering: ours, by: mine, fork: fork)
+            absences: absences
         )
         return Entry(
             position: Position(epoch: ours.applied.epoch, index: log.head + 1),
             body: .merge(record)
         )
+    }
+
+    /// Returns the state at the fork, if either side has kept it.
+    private func state(at fork: Position, or handed: HandedBranch) -> (any StateMachine)? {
+        guard fork != .zero else { return source.pristine }
+        return source.checkpoints.first { $0.applied == fork }?.machine
+            ?? (handed.branch.base?.position == fork ? handed.base : nil)
     }
 
     /// What this side knew before the view that takes a branch in.
@@ -305,22 +301,34 @@ struct BranchMerger {
     }
 
     /// The absences that a branch brings into the merged history.
-    private func absences(
-        of branch: Message.Branch,
-        entering merged: Replica,
-        by winner: BranchMemory,
-        fork: Fork
-    ) -> Absences {
+    private func absences(of branch: Message.Branch, entering merged: Replica) -> Absences {
         var absences: Absences = branch.absences
         // A member that leaves during the merge is in no view that could lose it.
         let members: [Absences.Record] = branch.members.map(\.process).map {
             Absences.Record(node: $0.nodeID, since: merged.applied.epoch, isDurable: $0.isDurable)
         }
         absences.add(members, unlessIn: merged.view, limit: source.retention.absences)
-        // Older versions kept no records, so other nodes may be missing from them too.
-        if fork == .unknown, winner.lacksRecord(ofAnyOf: members.map(\.node)) {
-            absences.forget(through: winner.history.views.compactMap(\.gap).max() ?? 0)
-        }
         return absences
+    }
+}
+
+extension SharedHistory {
+    /// Returns the views that a merged history will list, although they may also lie in its gaps.
+    ///
+    /// One branch lists such a view, and the other may have forgotten it. `taken` are the loser's views
+    /// that the merge adds to the winner's.
+    fileprivate func regained(
+        adding taken: [LineageView],
+        to winner: Lineage,
+        from loser: Lineage
+    ) -> [Epoch] {
+        let returning: [LineageView] = taken.filter {
+            contains(Position(epoch: $0.epoch, index: $0.index), on: .winner) == nil
+        }
+        guard taken.contains(where: { $0.gap != nil }) else { return returning.map(\.epoch) }
+        let unknownToGaps: [LineageView] = winner.views.filter { view in
+            loser.mayHaveForgotten(view.epoch) && fork.map { view.epoch <= $0.epoch } != false
+        }
+        return (returning + unknownToGaps).map(\.epoch)
     }
 }

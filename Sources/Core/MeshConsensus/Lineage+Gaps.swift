@@ -22,14 +22,14 @@ extension [LineageView] {
     /// parents of the newest view, which names that last view for as long as a member is still in it.
     func trimmed(
         toNewest count: Int,
-        keeping absences: Absences,
+        keeping absences: [Absences.Record],
         keepsOrigins: Bool = true
     ) -> [LineageView] {
         guard self.count > count else { return self }
         var graph: [Epoch: [Epoch]] = [:]
         for view in self { graph[view.epoch] = view.parents }
         var kept: Set<Epoch> = Set(suffix(count).map(\.epoch))
-        for since in Set(absences.records.map(\.since)) {
+        for since in Set(absences.map(\.since)) {
             kept.formUnion(surroundings(of: since, graph: graph))
         }
         // A view's epoch is higher than its parents', so each parent is resolved before its children.
@@ -103,19 +103,6 @@ extension Lineage {
 
     private func hasGap(reaching epoch: Epoch) -> Bool {
         views.contains { $0.gap.map { epoch.counter <= $0 } == true }
-    }
-
-    /// Whether the history shows how it went on after a view, rather than a gap.
-    func showsSuccessor(of epoch: Epoch) -> Bool {
-        var children: [LineageView] = views.filter { $0.parents.contains(epoch) }
-        // A branch that was merged says nothing of how the history left one of its own views.
-        if views.contains(where: { $0.epoch == epoch && $0.isOwn }),
-            children.contains(where: \.isOwn)
-        {
-            children.removeAll { !$0.isOwn }
-        }
-        return children.isEmpty
-            || children.contains { $0.gap == nil || $0.index &- 1 == until(epoch) }
     }
 
     /// Returns the history with those of its forgotten views that `other` lists before a shared one.

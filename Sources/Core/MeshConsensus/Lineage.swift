@@ -56,7 +56,7 @@ enum Fork: Hashable, Sendable {
         if case .at(let position) = self { position } else { .zero }
     }
 
-    /// The fork of two histories.
+    /// The fork that the listed views show; ``BranchMemory`` tells whether forgotten ones cast doubt on it.
     init(_ left: Lineage, _ right: Lineage) {
         let common = left.common(with: right)
         guard let newest = common.max(by: { $0.epoch < $1.epoch }) else {
@@ -70,10 +70,7 @@ enum Fork: Hashable, Sendable {
         // All that is common must lie on the newest one's own past, or else what both took in by
         // different ways would count twice.
         let past = left.past(of: [newest.epoch]).union(right.past(of: [newest.epoch]))
-        // A gap after the newest one may hide later views that both went through.
-        guard common.allSatisfy({ past.contains($0.epoch) }),
-            left.showsSuccessor(of: newest.epoch), right.showsSuccessor(of: newest.epoch)
-        else {
+        guard common.allSatisfy({ past.contains($0.epoch) }) else {
             self = .unknown
             return
         }
@@ -113,13 +110,15 @@ struct Lineage: Hashable, Sendable {
         until(position.epoch).map { position.index <= $0 } ?? false
     }
 
+    /// Returns the parents of a view, or none if the history does not list it.
+    func parents(of epoch: Epoch) -> [Epoch] { views.last { $0.epoch == epoch }?.parents ?? [] }
+
     /// The views and all they descend from, as far as they are on record.
     func past(of epochs: [Epoch]) -> Set<Epoch> {
         var past: Set<Epoch> = Set(epochs)
         var open = epochs
         while let next = open.popLast() {
-            for parent in views.last(where: { $0.epoch == next })?.parents ?? []
-            where past.insert(parent).inserted {
+            for parent in parents(of: next) where past.insert(parent).inserted {
                 open.append(parent)
             }
         }

@@ -115,10 +115,9 @@ struct Replica: Sendable {
         }
         lineage.append(LineageView(next, entry: entry))
         // The absences that this view ends still count, because a merge entry may follow it.
-        var counted: Absences = absences
+        let earlier: [Absences.Record] = absences.records
         absences.update(from: old, to: next, limit: limits.absences)
-        counted.add(absences.records, unlessIn: nil, limit: limits.absences)
-        lineage = lineage.trimmed(toNewest: limits.views, keeping: counted)
+        lineage = lineage.trimmed(toNewest: limits.views, keeping: earlier + absences.records)
         origins.trimAbsent(next, to: limits.absentOrigins)
         machine.install(next, departed: next.departed, at: entry.position)
     }
@@ -156,9 +155,9 @@ struct Replica: Sendable {
                 lineage.insert(view, at: max(lineage.count - 1, 0))
             }
         }
-        absences.add(record.absences.records, unlessIn: view, limit: limits.absences)
-        absences.forget(through: record.absences.forgottenThrough)
-        lineage = lineage.trimmed(toNewest: limits.views, keeping: absences)
+        let history: Lineage = Lineage(views: lineage, head: position.index)
+        absences.merge(record.absences, in: history, unlessIn: view, limit: limits.absences)
+        lineage = lineage.trimmed(toNewest: limits.views, keeping: absences.records)
         bury(record.buried.filter { tag in view?.member(tag: tag) == nil }, limits)
         let lost = record.estranged.filter { !estranged.contains($0) }
         estranged += lost

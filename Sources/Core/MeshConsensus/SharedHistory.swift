@@ -10,16 +10,19 @@ package struct SharedHistory: Sendable {
     private let loser: Lineage?
     /// The newest shared view that each branch went through itself.
     private var lastShared: (winner: Epoch, loser: Epoch) = (.zero, .zero)
-    /// Whether a branch may have gone through views that it has forgotten, and got back in part by a merge.
-    private var isForgotten: Bool = false
+    /// What each branch may have forgotten of the other one.
+    private var doubts: (winner: BranchMemory.Doubt, loser: BranchMemory.Doubt) = (.init(), .init())
 
     /// A history of which nothing is known.
     package init() { (fork, winner, loser) = (nil, nil, nil) }
 
-    init(winner: Lineage, loser: Lineage, fork: Fork, isForgotten: Bool = false) {
-        self.isForgotten = isForgotten
+    init(winner: BranchMemory, loser: BranchMemory) {
+        doubts = (winner.doubt(about: loser), loser.doubt(about: winner))
+        let (winner, loser): (Lineage, Lineage) = (winner.history, loser.history)
         (self.winner, self.loser) = (winner.filled(from: loser), loser.filled(from: winner))
-        self.fork = fork == .unknown ? nil : fork.position
+        let listed: Fork = Fork(loser, winner)
+        let isHidden: Bool = doubts.winner.affectsFork || doubts.loser.affectsFork
+        fork = listed == .unknown || isHidden ? nil : listed.position
         func last(of own: Lineage, sharedWith other: Lineage) -> Epoch {
             own.common(with: other).filter(\.isOwn).map(\.epoch).max() ?? .zero
         }
@@ -28,7 +31,8 @@ package struct SharedHistory: Sendable {
 
     /// Returns whether a branch wrote an entry before it went through a view that both branches contain.
     ///
-    /// It is not enough to be older than the fork: the branch may have taken the fork in by a merge.
+    /// The entry must be of its own log. It is not enough to be older than the fork: the branch may
+    /// have taken the fork in by a merge.
     package func precedesSharedView(_ position: Position, on side: Side) -> Bool {
         position.epoch < (side == .winner ? lastShared.winner : lastShared.loser)
     }
@@ -39,11 +43,14 @@ package struct SharedHistory: Sendable {
         guard let own, let other else { return nil }
         guard own.mayHaveForgotten(position.epoch) else {
             if own.covers(position) { return true }
+            // A view that was forgotten and came back with a merge may be listed only in part.
+            let isForgotten: Bool = doubts.winner.affectsFork || doubts.loser.affectsFork
             return isForgotten && own.mayHaveRegained(position.epoch) ? nil : false
         }
         guard let fork else { return nil }
-        // A view that only the other branch lists is not before the fork, or it would have been filled in.
-        return position > fork || other.until(position.epoch) != nil ? false : nil
+        if position > fork { return false }
+        let hidden: Set<Epoch> = (side == .winner ? doubts.winner : doubts.loser).views
+        return other.until(position.epoch) == nil || hidden.contains(position.epoch) ? nil : false
     }
 
     /// Returns whether an entry may be a merge, which repeats changes that were first made elsewhere.

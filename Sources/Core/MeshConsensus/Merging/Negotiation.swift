@@ -38,7 +38,7 @@ struct Negotiation: Sendable {
             members: view.members,
             lineage: context.log.replica.lineage.trimmed(
                 toNewest: context.log.retention.offeredViews,
-                keeping: context.log.replica.absences,
+                keeping: context.log.replica.absences.records,
                 keepsOrigins: false
             )
         )
