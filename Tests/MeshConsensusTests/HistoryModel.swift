@@ -112,7 +112,7 @@ struct HistoryModel {
         commit(&side)
     }
 
-    /// Appends a view of the side's nodes. Failed elections may have used up some counters.
+    /// Appends a view of the side's nodes, whose counter may skip some, as after failed elections.
     private mutating func appendView(
         to side: inout Side,
         departed: [ProcessID] = [],
