@@ -166,6 +166,20 @@ struct LineageGapTests {
         #expect(decoded == absences)
     }
 
+    @Test("the record of a node whose identifier is zero can follow the mark of dropped absences")
+    func zeroNode() throws {
+        var absences = Absences()
+        let since = Epoch(counter: 3, proposer: 1)
+        absences.add([.init(node: .zero, since: since, isDurable: false)], unlessIn: nil, limit: 1)
+        absences.forget(through: 2)
+        var writer = ByteWriter()
+        absences.append(to: &writer)
+        let bytes = writer.bytes
+        var reader = ByteReader(bytes.raw)
+        let decoded = try Absences(endOf: &reader)
+        #expect(decoded == absences)
+    }
+
     @Test("a record rules out that a forgotten branch from the same view was the absent node's")
     func forgottenSibling() {
         let (known, unknown) = (NodeID(words: (11, 0, 0, 0)), NodeID(words: (12, 0, 0, 0)))

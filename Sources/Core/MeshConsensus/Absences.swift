@@ -96,16 +96,18 @@ extension Absences {
     init(endOf reader: inout ByteReader) throws(WireError) {
         guard reader.remaining > 0 else { return }
         let limit: Int = RetentionLimits.standard.absences + 1
-        records = try reader.take(atMost: limit) { $0.node < $1.node }
+        records = try reader.take(atMost: limit) { $0.node < $1.node || $0.isMark && !$1.isMark }
         guard let first = records.first else { throw .invalid(at: reader.offset) }
-        let since: Epoch = first.since
-        if first.node == .zero, since.counter > 0, since.proposer == 0, !first.isDurable {
-            forgottenThrough = records.removeFirst().since.counter
-        }
+        if first.isMark { forgottenThrough = records.removeFirst().since.counter }
     }
 }
 
 extension Absences.Record: WireValue {
+    /// Whether the record stands for `forgottenThrough`; no view has a proposer of zero.
+    fileprivate var isMark: Bool {
+        node == .zero && since.counter > 0 && since.proposer == 0 && !isDurable
+    }
+
     func encode(into writer: inout ByteWriter) { writer.put(node, since, isDurable) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
