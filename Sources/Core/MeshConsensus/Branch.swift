@@ -311,24 +311,3 @@ struct BranchMerger {
         return absences
     }
 }
-
-extension SharedHistory {
-    /// Returns the views that a merged history will list, although they may also lie in its gaps.
-    ///
-    /// One branch lists such a view, and the other may have forgotten it. `taken` are the loser's views
-    /// that the merge adds to the winner's.
-    fileprivate func regained(
-        adding taken: [LineageView],
-        to winner: Lineage,
-        from loser: Lineage
-    ) -> [Epoch] {
-        let returning: [LineageView] = taken.filter {
-            contains(Position(epoch: $0.epoch, index: $0.index), on: .winner) == nil
-        }
-        guard taken.contains(where: { $0.gap != nil }) else { return returning.map(\.epoch) }
-        let unknownToGaps: [LineageView] = winner.views.filter { view in
-            loser.mayHaveForgotten(view.epoch) && fork.map { view.epoch <= $0.epoch } != false
-        }
-        return (returning + unknownToGaps).map(\.epoch)
-    }
-}
