@@ -5,6 +5,14 @@ import Testing
 
 @Suite("Histories that forget views")
 struct LineageGapTests {
+    private func roundTrip(_ absences: Absences) throws -> Absences {
+        var writer = ByteWriter()
+        absences.append(to: &writer)
+        let bytes = writer.bytes
+        var reader = ByteReader(bytes.raw)
+        return try Absences(endOf: &reader)
+    }
+
     /// Views of ten entries each, with these counters; those above `fork` have another proposer.
     private func history(
         _ counters: ClosedRange<UInt64>,
@@ -158,12 +166,7 @@ struct LineageGapTests {
         var absences = Absences()
         absences.add(records, unlessIn: nil, limit: 64)
         #expect(absences.forgottenThrough == 2 && absences.records.count == 64)
-        var writer = ByteWriter()
-        absences.append(to: &writer)
-        let bytes = writer.bytes
-        var reader = ByteReader(bytes.raw)
-        let decoded = try Absences(endOf: &reader)
-        #expect(decoded == absences)
+        #expect(try roundTrip(absences) == absences)
     }
 
     @Test("the record of a node whose identifier is zero can follow the mark of dropped absences")
@@ -172,12 +175,7 @@ struct LineageGapTests {
         let since = Epoch(counter: 3, proposer: 1)
         absences.add([.init(node: .zero, since: since, isDurable: false)], unlessIn: nil, limit: 1)
         absences.forget(through: 2)
-        var writer = ByteWriter()
-        absences.append(to: &writer)
-        let bytes = writer.bytes
-        var reader = ByteReader(bytes.raw)
-        let decoded = try Absences(endOf: &reader)
-        #expect(decoded == absences)
+        #expect(try roundTrip(absences) == absences)
     }
 
     @Test("a record rules out that a forgotten branch from the same view was the absent node's")
