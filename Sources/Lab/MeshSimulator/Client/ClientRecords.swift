@@ -9,7 +9,7 @@ final class ClientRecords {
     var ledger: DeliveryLedger = DeliveryLedger()
     var fast: FastFreshness = FastFreshness()
     var participants: [SimulatedParticipant] = []
-    /// The first violation that a client found.
+    /// The first violation that a client or its process found.
     var violation: Violation?
     /// Set at the heal, after which readers are no longer slow.
     var isHurried: Bool = false

@@ -24,7 +24,9 @@ package final class EngineProcess: MeshProcess {
     }
 
     private var engine: Engine
+    private let life: Life
     private let disk: SimulatedDisk?
+    private var hangs: HangDetection = HangDetection()
 
     /// Seconds since 1970 at the world's beginning; any recent time would do.
     private static let unixOrigin: Int64 = 1_800_000_000
@@ -44,7 +46,7 @@ package final class EngineProcess: MeshProcess {
         features: FeatureSet = .current,
         now: Instant
     ) {
-        self.disk = disk
+        (self.life, self.disk) = (life, disk)
         let generator = SeededGenerator(seed: seed)
         var node = generator.stream("identity", UInt64(life.node))
         var own = generator.stream(
@@ -110,6 +112,7 @@ package final class EngineProcess: MeshProcess {
         var deadline: Instant?
         var commands: [Command] = []
         while let (id, isStored) = disk?.finish(now: now) {
+            hangs.noteEnd(ofWrite: id)
             commands.append(.stored(id, isStored: isStored))
         }
         repeat {
@@ -120,6 +123,7 @@ package final class EngineProcess: MeshProcess {
             for case .store(let write) in emitted {
                 let voters: Int = engine.inspectConsensus { $0.view?.voters.count ?? 0 } ?? 0
                 disk?.begin(write, head: head.index, isReplicated: voters >= 3, now: now)
+                hangs.noteStart(ofWrite: write.id, storageStatus, now: now)
             }
             emitted.drain(into: &events)
             commands = client?.calls.takeCommands() ?? []
@@ -129,7 +133,22 @@ package final class EngineProcess: MeshProcess {
             transfers += sent
             awaitedAcknowledgments += sent
         }
+        if disk?.deadline != nil { checkForHang(now: now) }
         return earliest(deadline, disk?.deadline)
+    }
+
+    private var storageStatus: HangDetection.Status? {
+        engine.inspectConsensus {
+            $0.role == .left ? nil : .init(isHalted: $0.isHalted, pauses: $0.statistics.pauses)
+        } ?? nil
+    }
+
+    private func checkForHang(now: Instant) {
+        do throws(Violation) {
+            try hangs.check(life, storageStatus, now: now)
+        } catch {
+            if let records = client?.records { records.violation = records.violation ?? error }
+        }
     }
 
     /// Excuses a full datagram's step and its acknowledgment's, while large payloads justify them.

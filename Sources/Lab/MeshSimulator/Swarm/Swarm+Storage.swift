@@ -1,3 +1,4 @@
+import MeshFaults
 import MeshWire
 
 extension Swarm {
@@ -41,6 +42,14 @@ extension Swarm {
             script.append(
                 PlannedFault(time: time + .seconds(1), action: .diskLatency(node, .milliseconds(2)))
             )
+            // A process that starts alone has few timers, and no messages, that could reveal the hang.
+            if node != swarm.anchor, seed.mixed("swarm.hungStart") < 40 {
+                script += [
+                    PlannedFault(time: time, action: .partition(.isolating(node))),
+                    PlannedFault(time: time + .milliseconds(500), action: .restart(node)),
+                    PlannedFault(time: time + hang, action: .heal),
+                ]
+            }
         }
         guard swarm.has(.rollback),
             let node = swarm.disks.filter({ $0 != swarm.anchor }).randomElement(using: &random)
