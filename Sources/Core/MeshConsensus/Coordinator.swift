@@ -250,6 +250,7 @@ struct Coordinator: Sendable {
         }
         next = min(next, auditor.deadline(context), relays.nextRetry, monitor.nextExpiry)
         next = min(next, pipeline.requestDeadline(nextTick: nextTick, context))
+        if let write = context.log.writeDeadline { next = min(next, write) }
         // Work that is due and cannot be done must not make the owner spin.
         return next < .distantFuture ? max(next, lastTick + Timeout.shortestTick) : nil
     }

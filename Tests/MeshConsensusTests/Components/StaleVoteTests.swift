@@ -63,9 +63,10 @@ import Testing
         log.start(genesis: .zero, policy: .majority)
         log.promise(Epoch(counter: 3, proposer: 2))
         let write = log.nextWrite(pendingBranch: nil, now: .zero)
+        #expect(log.writeDeadline == .zero + .seconds(5))
         let detections = [4, 5, 6].map { log.detectHang(now: .zero + .seconds($0)) }
         #expect(detections == [false, true, false])
-        #expect(log.isHalted)
+        #expect(log.isHalted && log.writeDeadline == nil)
         _ = log.finishWrite(try #require(write).id, isStored: true, now: .zero + .seconds(60))
         #expect(!log.isHalted)
         #expect(log.diskDelay(now: .zero + .seconds(60)) == .zero)

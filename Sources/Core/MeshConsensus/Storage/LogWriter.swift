@@ -119,8 +119,11 @@ struct LogWriter: Sendable {
         return write
     }
 
-    /// When ``nextWrite(_:log:isViewCommitted:replicas:digest:now:)`` repeats a failed write.
-    var deadline: Instant? { inFlight == nil ? retryAt : nil }
+    /// When the write in flight counts as hung, or a failed one is repeated.
+    var deadline: Instant? {
+        guard let start = inFlight?.start else { return retryAt }
+        return isHung ? nil : start + Timeout.hungWrite
+    }
 
     /// Returns `false` if the write is not the one in flight.
     mutating func finish(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
