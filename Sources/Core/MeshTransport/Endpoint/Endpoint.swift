@@ -12,7 +12,8 @@ package import MeshWire
 package struct Endpoint: ~Copyable {
     package private(set) var process: ProcessID
 
-    let context: EndpointContext
+    /// Never replaced, but Swift 6.3 cannot compile a change through a `let` here for the thread sanitizer.
+    private(set) var context: EndpointContext
     let table: PeerTable
     let responder: Responder
     let dialer: Dialer
