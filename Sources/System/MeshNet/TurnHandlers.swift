@@ -2,8 +2,10 @@ import Synchronization
 
 /// What a loop calls at the end of each turn, in the order of addition.
 package final class TurnHandlers: Sendable {
+    private typealias Entry = (token: UInt64, handler: @Sendable () -> Void)
+
     private struct State {
-        var handlers: [(token: UInt64, handler: @Sendable () -> Void)] = []
+        var handlers: [Entry] = []
         var lastToken: UInt64 = 0
     }
 
@@ -12,13 +14,18 @@ package final class TurnHandlers: Sendable {
     package init() {}
 
     /// Calls all that were there when this began, but for those that an earlier one removed.
+    ///
+    /// The list is read only under the lock, because the thread sanitizer cannot see when a copy is released.
     package func call() {
-        var isFirst: Bool = true
-        for (token, handler) in state.withLock({ $0.handlers }) {
-            let isThere: Bool =
-                exchange(&isFirst, with: false)
-                || state.withLock { $0.handlers.contains { $0.token == token } }
-            if isThere { handler() }
+        var (called, last): (UInt64, UInt64) = (0, .max)
+        while called < last {
+            let next: Entry? = state.withLock { state in
+                last = min(last, state.handlers.last?.token ?? 0)
+                return state.handlers.first { $0.token > called }
+            }
+            guard let next, next.token <= last else { return }
+            called = next.token
+            next.handler()
         }
     }
 
