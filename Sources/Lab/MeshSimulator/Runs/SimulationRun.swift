@@ -87,7 +87,9 @@ package class SimulationRun<Process: MeshProcess> {
         var heal = generator.stream("run.heal")
         policy = options.policy ?? Self.policy(generator.stream("run.policy"))
         swarm = Self.swarm(options)
-        returns = options.script?.returns ?? (heal.happens(0.5) || !swarm.disks.isEmpty)
+        let isAbandoned: Bool = swarm.hasLastSurvivor && policy != .majority
+        returns =
+            options.script?.returns ?? (!isAbandoned && (heal.happens(0.5) || !swarm.disks.isEmpty))
         cluster = SimulatedCluster(seed: options.seed, clocks: swarm.clocks, disks: swarm.disks)
         world = cluster.world
         world.trace.observer = observer

@@ -2,6 +2,9 @@ import MeshFaults
 import MeshWire
 
 extension Swarm {
+    /// The durations of a write that stalls, but does not count as hung.
+    private static let stalls: ClosedRange<Duration> = .milliseconds(700)...(.milliseconds(4900))
+
     /// Slows disks down, fills them, and cuts the power of all nodes.
     static func storage(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
         var random: SeededGenerator = seed.stream("swarm.storage")
@@ -28,19 +31,24 @@ extension Swarm {
         return script
     }
 
-    /// Lets one disk hang, and one lose synced writes; two such losses could take all copies of a write.
+    /// Lets one disk stall or hang, and one lose synced writes; two such losses could take all copies of a write.
     static func damage(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
         var random: SeededGenerator = seed.stream("swarm.damage")
         var script: [PlannedFault] = []
-        // The hung write ends before the faults do.
+        // The last long write ends before the faults do.
         let hang: Duration = .seconds(7)
         if swarm.has(.hungDisk), let node = swarm.disks.randomElement(using: &random),
             let time = swarm.times(.seconds(2), &random).first,
             time + hang + .seconds(1) < swarm.safety.upperBound
         {
-            script.append(PlannedFault(time: time, action: .diskLatency(node, hang)))
+            var (write, period): (Duration, Duration) = (hang, .seconds(1))
+            if seed.mixed("swarm.stall") < 50 {
+                write = random.duration(in: stalls)
+                period = random.duration(in: period...(period + hang - write))
+            }
+            script.append(PlannedFault(time: time, action: .diskLatency(node, write)))
             script.append(
-                PlannedFault(time: time + .seconds(1), action: .diskLatency(node, .milliseconds(2)))
+                PlannedFault(time: time + period, action: .diskLatency(node, .milliseconds(2)))
             )
             // A process that starts alone has few timers, and no messages, that could reveal the hang.
             if node != swarm.anchor, seed.mixed("swarm.hungStart") < 40 {
@@ -66,6 +74,19 @@ extension Swarm {
             )
         }
         return script
+    }
+
+    /// Crashes all nodes shortly before the heal, and restarts only the anchor, on a stalled disk.
+    static func lastSurvivor(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        guard swarm.hasLastSurvivor else { return [] }
+        var random: SeededGenerator = seed.stream("swarm.lastSurvivor.stall")
+        let write: Duration = random.duration(in: stalls)
+        let time: Instant = swarm.safety.upperBound - write - .seconds(1)
+        return (0..<swarm.nodes).map { PlannedFault(time: time, action: .crash($0)) } + [
+            PlannedFault(time: time, action: .diskLatency(swarm.anchor, write)),
+            PlannedFault(time: time + .milliseconds(1), action: .restart(swarm.anchor)),
+            PlannedFault(time: time + write, action: .diskLatency(swarm.anchor, .milliseconds(2))),
+        ]
     }
 
     /// Lets hosts report closed ports, and in half of the runs lets somebody on the path forge such reports.

@@ -72,6 +72,8 @@ package struct Swarm: Sendable {
     package var anchor: Int
     /// The nodes that have disks.
     package var disks: [Int] = []
+    /// Whether the anchor restarts alone at the end, and the others stay down if it can do without them.
+    package private(set) var hasLastSurvivor: Bool = false
     /// How much of its past each node remembers.
     package var retention: RetentionLimits = .standard
 
@@ -135,11 +137,16 @@ package struct Swarm: Sendable {
         if has(.disks) {
             disks = (0..<count).filter { $0 == anchor || generator.mixed("swarm.disk\($0)") < 80 }
         }
+        // A power cut just before the heal would leave no node running.
+        hasLastSurvivor =
+            has(.hungDisk) && !has(.powerCut) && length >= .seconds(6)
+            && generator.mixed("swarm.lastSurvivor") < 30
         var script = [PlannedFault(time: start, action: .conditions(conditions))]
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
             Self.damage, Self.errors, Self.absences, Self.returns, Self.upgrades,
+            Self.lastSurvivor,
         ] {
             script += part(self, generator)
         }
