@@ -260,7 +260,7 @@ struct Coordinator: Sendable {
         var next: Instant = min(joiner.deadline(context), merges.deadline(context))
         next = min(next, pendingBranch.nextOffer, membership.deadline(context))
         next = min(next, quorum.deadline(promisedAt: election.promisedAt, context))
-        if let recovery = joiner.recovery { return min(next, recovery.nextCampaign) }
+        if let recovery = joiner.recovery { return min(next, recovery.nextTick(now: context.now)) }
         guard context.view != nil else { return next }
         if context.log.promised > context.log.epoch,
             context.isLeading || election.awaitsInstall(context)

@@ -10,7 +10,9 @@ struct Recovery: Sendable {
     private(set) var protected: Position
     /// Whether a running view lacks part of the recovered log, so that only a merge can unite them.
     private(set) var hasDiverged: Bool = false
-    private(set) var nextCampaign: Instant
+    private var nextCampaign: Instant
+    /// When the next campaign would be due without any slack.
+    private var pauseEnd: Instant
     /// When to go on without a quorum, if the policy allows that.
     private let deadline: Instant
     /// The tags of the processes that were reachable when a campaign was last due.
@@ -24,7 +26,11 @@ struct Recovery: Sendable {
         deadline = context.now + window
         // Leaves time to find the others, even where this vote alone is enough.
         nextCampaign = context.now + (view.members.count > 1 ? Timeout.discovery : .zero)
+        pauseEnd = nextCampaign
     }
+
+    /// Returns when to tick next; a long pause is interrupted to see whether the slack has shrunk.
+    func nextTick(now: Instant) -> Instant { min(nextCampaign, now + Timeout.period) }
 
     /// Returns whether the process would still rather wait than start a branch of its own.
     func prefersQuorum(lastChunk: Instant, _ context: Context) -> Bool {
@@ -48,9 +54,11 @@ struct Recovery: Sendable {
 
     /// Returns the members to campaign with, if a campaign is due and could succeed.
     mutating func tick(isIdle: Bool, prefersQuorum: Bool, _ context: inout Context) -> [Member]? {
+        let slack: Duration = context.peers.largestSlack * 2
+        nextCampaign = min(nextCampaign, pauseEnd + slack)
         guard nextCampaign <= context.now else { return nil }
-        let pause: Duration = context.random.duration(in: Timeout.recoveryRetry)
-        nextCampaign = context.now + pause + context.peers.largestSlack * 2
+        pauseEnd = context.now + context.random.duration(in: Timeout.recoveryRetry)
+        nextCampaign = pauseEnd + slack
         let reachable: [ProcessID] = context.peers.all.filter(\.isReachable).map(\.process).filter {
             !context.log.replica.isBuried($0.tag)
         }

@@ -196,6 +196,9 @@ struct Timeout: Sendable {
     static let slowestWrite: Duration = .seconds(4)
     /// How long a write may take before its process steps aside.
     static let hungWrite: Duration = .seconds(5)
+    /// A longer write is a stall, and not the disk's usual speed.
+    static let stalledWrite: Duration = .milliseconds(640)
+    /// The least time for which a slow write is remembered.
     static let slowWriteLifetime: Duration = .seconds(5)
     /// How long a peer's report of its disk's delay counts.
     static let diskReportLifetime: Timeout = Timeout(5000)

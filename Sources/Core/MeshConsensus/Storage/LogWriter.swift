@@ -32,7 +32,7 @@ struct LogWriter: Sendable {
     private var hashes: [Digest] = []
     private var snapshots: Digest = .zero
     private var bytesUntilSnapshot: Int = 0
-    private var slowest: (time: Duration, expiry: Instant) = (.zero, .zero)
+    private var latency: WriteLatency = WriteLatency()
 
     var isFailing: Bool { isHung || retryAt != nil }
     var storedPromise: Epoch { synced.promised }
@@ -55,8 +55,8 @@ struct LogWriter: Sendable {
 
     /// How long a write has recently taken; zero for a fast disk.
     func delay(now: Instant) -> Duration {
-        let recent: Duration = now < slowest.expiry ? slowest.time : .zero
-        let delay: Duration = max(recent, inFlight.map { now - $0.start } ?? .zero)
+        let pending: Duration = inFlight.map { now - $0.start } ?? .zero
+        let delay: Duration = max(latency.estimate(now: now), pending)
         return delay < Timeout.slowWrite ? .zero : min(delay, Timeout.slowestWrite)
     }
 
@@ -130,9 +130,7 @@ struct LogWriter: Sendable {
         guard let (expected, mark, start) = inFlight, expected == id else { return false }
         (inFlight, isFast) = (nil, now - start < Timeout.fastWrite)
         // A hang says nothing about the next write.
-        if !isHung, !wasPaused, now - start >= slowest.time || now >= slowest.expiry {
-            slowest = (now - start, now + Timeout.slowWriteLifetime + (now - start) * 20)
-        }
+        if !isHung, !wasPaused { latency.record(now - start, now: now) }
         (isHung, wasPaused) = (false, false)
         retryAt = isStored ? nil : now + Timeout.writeRetry
         // After a failure the disk's contents are uncertain, so the retry replaces all of them.
