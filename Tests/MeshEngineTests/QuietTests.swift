@@ -65,6 +65,18 @@ struct QuietTests {
         #expect(settled(100, by: world) == 0)
     }
 
+    @Test("a send that is under way stops waiting for a member that goes away, as later ones do")
+    func sendUnderWay() throws {
+        let (world, session) = try room()
+        world.passes = { from, to in from != 2 && to != 2 }
+        // The second send finds the member away, less than a second after the first one began.
+        for number in 0..<2 {
+            world.run(.milliseconds(600))
+            send(number, in: session, by: world)
+        }
+        #expect(world.run(for: .seconds(2)) { (0..<2).allSatisfy { settled($0, by: world) == 1 } })
+    }
+
     @Test("where only those are addressed who do not answer, they are waited for")
     func onlyQuiet() throws {
         let (world, session) = try room()

@@ -18,6 +18,8 @@ final class MessageWorkload: Workload {
         var outcomes: [String: String] = [:]
         /// The present members that its node did not know to be in the session, and that get no outcome.
         var outsiders: Set<NodeID> = []
+        /// When a later request of its program was first confirmed by each recipient, by fingerprint.
+        var overtakenAt: [String: Duration] = [:]
 
         init(
             of program: Program,
@@ -282,6 +284,7 @@ final class MessageWorkload: Workload {
             batch.isAnswered = true
             if case .success(let body) = $0 {
                 record(body, of: batch)
+                checkOvertaking(by: batch)
             } else {
                 batch.isRefused = true
             }
@@ -321,6 +324,28 @@ final class MessageWorkload: Workload {
                 isTrue && (outcome != "received" || count == batch.range.count),
                 .outcomes,
                 "\(describe(batch)) counts as \(outcome), \(count), on \(key.prefix(8)), where nobody has it"
+            )
+        }
+    }
+
+    /// Checks that a response has not waited long after that of a later broadcast to the same reader.
+    ///
+    /// A stream keeps its order, so no fault or slow reader can explain such a wait.
+    private func checkOvertaking(by batch: Batch) {
+        guard !batch.isAddressed, batch.topic.session == "room" else { return }
+        let earlier: [Batch] = unanswered.filter {
+            $0.program === batch.program && $0.range.lowerBound < batch.range.lowerBound
+                && (batch.level == "processed" || batch.level == $0.level)
+        }
+        for key in batch.outcomes.filter({ $0.value == "received" }).keys.sorted() {
+            for other in earlier where other.overtakenAt[key] == nil {
+                other.overtakenAt[key] = ledger.now
+            }
+            guard let since = batch.overtakenAt[key] else { continue }
+            ledger.require(
+                ledger.now - since <= haltLimit,
+                .noSharedFate,
+                "\(describe(batch)) was answered \(ledger.now - since) after a later one"
             )
         }
     }
