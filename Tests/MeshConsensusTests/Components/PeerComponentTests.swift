@@ -8,11 +8,21 @@ import Testing
     func diskReport() {
         var link = Link(process: peer(1), now: .zero)
         link.recordDiskDelay(.seconds(4), now: .zero)
-        let slacks = [8, 10].map { seconds in
+        let slacks = [1, 3, 8, 10].map { seconds in
             _ = link.recordPacket(isDirect: true, now: .zero + .seconds(seconds))
             return link.slack(now: .zero + .seconds(seconds))
         }
-        #expect(slacks == [.seconds(4), .zero])
+        #expect(slacks == [.seconds(4), Timeout.stalledWrite, Timeout.stalledWrite, .zero])
+    }
+
+    @Test("a stall that a process keeps reporting counts in full")
+    func repeatedStallReport() {
+        var link = Link(process: peer(1), now: .zero)
+        for seconds in 0..<20 {
+            _ = link.recordPacket(isDirect: true, now: .zero + .seconds(seconds))
+            link.recordDiskDelay(.seconds(4), now: .zero + .seconds(seconds))
+            #expect(link.slack(now: .zero + .seconds(seconds + 1)) == .seconds(4))
+        }
     }
 
     @Test("a silent leader is probed, and suspected only while another member is heard")

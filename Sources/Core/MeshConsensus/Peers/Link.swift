@@ -13,6 +13,8 @@ struct Link: Sendable {
     var beacon: BeaconTimer
     /// How long the process last said that its disk takes, and until when that is believed.
     private var diskReport: (nanoseconds: Int64, expiry: Instant) = (0, .zero)
+    /// Until when the report counts in full if it describes a stall.
+    private var stallExpiry: Instant = .zero
     /// Whether the process last said that its disk may have lost something.
     var isStale: Bool = false
     var isShaky: Bool = false
@@ -43,7 +45,10 @@ struct Link: Sendable {
     }
 
     private func diskNanoseconds(now: Instant) -> Int64 {
-        now < diskReport.expiry ? diskReport.nanoseconds : 0
+        guard now < diskReport.expiry else { return 0 }
+        return now < stallExpiry
+            ? diskReport.nanoseconds
+            : min(diskReport.nanoseconds, Timeout.stalledWrite.wholeNanoseconds)
     }
 
     /// Records the delay in a message's header.
@@ -53,6 +58,7 @@ struct Link: Sendable {
         let nanoseconds: Int64 = delay.wholeNanoseconds
         let lifetime: Int64 = Timeout.diskReportLifetime.nanoseconds(slack: nanoseconds)
         diskReport = (nanoseconds, Instant(nanoseconds: now.nanoseconds + lifetime))
+        stallExpiry = now + Timeout.stallReportLifetime
     }
 
     mutating func forgetDiskDelay() { diskReport.nanoseconds = 0 }

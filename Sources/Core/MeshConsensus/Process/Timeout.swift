@@ -202,6 +202,8 @@ struct Timeout: Sendable {
     static let slowWriteLifetime: Duration = .seconds(5)
     /// How long a peer's report of its disk's delay counts.
     static let diskReportLifetime: Timeout = Timeout(5000)
+    /// How long the part of it above ``stalledWrite`` counts; a peer whose disk is still stalled repeats it.
+    static let stallReportLifetime: Duration = .seconds(2)
     /// How long a restarted process looks for the others before its first campaign.
     static let discovery: Duration = .milliseconds(300)
     static let recoveryRetry: ClosedRange<Duration> = .milliseconds(40)...(.milliseconds(160))
