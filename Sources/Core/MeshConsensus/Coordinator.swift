@@ -288,10 +288,10 @@ struct Coordinator: Sendable {
             hasPromisedAway || membership.isChangeDue(now: now)
             || pipeline.leader?.needsNewView(context) == true
         guard !suspects.isEmpty || wantsChange && membership.mayChangeView(now: now) else { return }
-        // Without a quorum, an attempt would only raise the epoch, and put off a branch that is due.
+        // Without a quorum, an attempt would only raise the epoch.
         guard
             !context.log.needsMajority
-                || now >= election.campaignAt ?? .zero && !quorum.isBranchDue(context)
+                || now >= election.campaignAt ?? .zero
                     && Quorum.isPossible(with: Quorum.heard(context), context)
         else { return }
         propose(membership.proposal(after: view, without: suspects, context))

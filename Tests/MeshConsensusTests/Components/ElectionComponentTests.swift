@@ -92,6 +92,21 @@ import Testing
         #expect(actions == [nil, .suspend, nil, .startBranch])
     }
 
+    @Test(
+        "a branch waits for a view that another process is forming, but not for an own failed one",
+        arguments: [(proposer: 3 as UInt64, wait: 6), (proposer: 1, wait: 2)]
+    )
+    func branchAfterPromise(proposer: UInt64, wait: Int) {
+        var context = Context.fixture(me: 1, policy: .majority)
+        context.pass(4000)
+        context.peers.refresh(diskDelay: .seconds(1), now: context.now)
+        context.log.promise(Epoch(counter: 2, proposer: proposer))
+        context.become(.suspended)
+        var watch = QuorumWatch(now: context.now)
+        watch.hurry(context)
+        #expect(watch.deadline(promisedAt: context.now, context) == context.now + .seconds(wait))
+    }
+
     @Test("a forgotten quorum stays forgotten, also with a timeout longer than the clock has run")
     func forgottenQuorum() {
         var context = Context.fixture(me: 2, policy: .majority)

@@ -44,21 +44,21 @@ struct QuorumWatch: Sendable {
         survivorAt = min(survivorAt ?? time, time)
     }
 
-    /// Whether a suspended process only waits for its last promise to lapse before it starts a branch.
-    func isBranchDue(_ context: Context) -> Bool {
-        context.role == .suspended && survivorAt ?? .distantFuture <= context.now
-    }
-
     func deadline(promisedAt: Instant, _ context: Context) -> Instant {
         guard context.log.needsMajority else { return .distantFuture }
         switch context.role {
         case .member, .leader: return quorumAt.map { ($0 + timeout(context)).next } ?? context.now
         case .joining, .left: return .distantFuture
         case .suspended:
-            // On long links, a view that is being formed gets its time first.
+            // On long links, a view that is being formed gets its time first. No view follows from
+            // this process's own promise once its election has ended.
+            let isOwn: Bool = context.log.promised.proposer == context.me.tag
+            let since: Instant = max(isOwn ? .zero : promisedAt, context.log.viewSince)
             let rank: Int = min(context.rank, Timeout.slackRanks)
-            let slack: Duration = context.peers.largestSlack * (6 + rank)
-            return max(survivorAt ?? .distantFuture, max(promisedAt, context.log.viewSince) + slack)
+            return max(
+                survivorAt ?? .distantFuture,
+                since + context.peers.largestSlack * (6 + rank)
+            )
         }
     }
 
