@@ -87,7 +87,7 @@ struct Coordinator: Sendable {
         context.log.recover(state)
         election.observe(max(context.log.promised, context.log.chain.headPosition.epoch))
         election.endWait(now: context.now)
-        pendingBranch.hold(state.header.pendingBranch, until: context.now)
+        pendingBranch.scheduleOffers(from: context.now, context)
         pipeline.applyCommitted(&context)
         context.discardEvents()
         context.emit(.stateReplaced(context.log.replica.applied))
@@ -220,7 +220,7 @@ struct Coordinator: Sendable {
         guard exchange(&isPollDue, with: false) else { return due }
         if context.role != .left {
             pipeline.flush(&context)
-            context.store(keeping: pendingBranch.branch)
+            context.store()
         }
         context.drain(into: &output)
         pipeline.isFrozen = isFrozen
@@ -638,7 +638,7 @@ struct Coordinator: Sendable {
             case .switchBranch(let log, let base, let install, let leader):
                 let fork: UInt64 = context.log.chain.fork(from: log)
                 context.discard(after: fork, for: .init(install: install, state: base, log: log))
-                if let base, install.merge != nil { pendingBranch.keep(leavingFor: base, context) }
+                if let base, install.merge != nil { pendingBranch.keep(leavingFor: base, &context) }
                 context.log.switchBranch(to: log, base: base, showsOld: context.role != .joining)
                 follow(install, of: leader)
             case .switchState(let replica, let install, let leader):

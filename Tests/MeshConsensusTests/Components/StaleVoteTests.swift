@@ -23,7 +23,7 @@ import Testing
         on disk: inout StoredState,
         mayBeStale: Bool = false
     ) throws -> ReplicatedLog {
-        let next = log.nextWrite(pendingBranch: nil, now: .zero)
+        let next = log.nextWrite(now: .zero)
         disk.apply(try #require(next))
         disk.mayBeStale = mayBeStale
         var recovered = emptyLog()
@@ -62,7 +62,7 @@ import Testing
         var log = emptyLog()
         log.start(genesis: .zero, policy: .majority)
         log.promise(Epoch(counter: 3, proposer: 2))
-        let write = log.nextWrite(pendingBranch: nil, now: .zero)
+        let write = log.nextWrite(now: .zero)
         #expect(log.writeDeadline == .zero + .seconds(5))
         let detections = [4, 5, 6].map { log.detectHang(now: .zero + .seconds($0)) }
         #expect(detections == [false, true, false])

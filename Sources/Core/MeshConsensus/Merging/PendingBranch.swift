@@ -1,19 +1,19 @@
 import MeshWire
 
-/// Keeps a branch that this process left for a merge, until that merge has committed.
+/// Offers a branch that this process left for a merge, until that merge has committed.
 ///
 /// Under the majority policy, a later view can drop an uncommitted merge entry. The branch is then offered
 /// to the new leader, so that its acknowledged writes are not lost.
 struct PendingBranch: Sendable {
     private static let offerLimit: Int = 60
 
-    private(set) var branch: Message.Branch?
     private(set) var nextOffer: Instant = .distantFuture
     private var offerCount: Int = 0
 
     /// Returns the view that merges a member's former branch, unless the log contains that.
     static func proposal(for branch: Message.Branch, _ context: Context) -> Proposal? {
-        guard context.log.policy.isMajority, !isMerged(branch, context), let view = context.view,
+        guard context.log.policy.isMajority, !context.log.hasMerged(branch),
+            let view = context.view,
             let handed = BranchMerger(context.log).read(branch)
         else { return nil }
         let proof: [Epoch] = [branch.epoch]
@@ -21,26 +21,30 @@ struct PendingBranch: Sendable {
     }
 
     /// Keeps the current branch before its log is replaced by that of `winner`.
-    mutating func keep(leavingFor winner: Replica, _ context: Context) {
-        guard context.log.policy.isMajority, branch == nil, context.role != .joining,
-            !context.log.showsLostBranch
+    mutating func keep(leavingFor winner: Replica, _ context: inout Context) {
+        guard context.log.policy.isMajority, context.log.pendingBranch == nil,
+            context.role != .joining, !context.log.showsLostBranch
         else { return }
         let history: Lineage = Lineage(views: winner.lineage, head: winner.applied.index)
         let merger: BranchMerger = BranchMerger(context.log)
-        let current: Message.Branch? = merger.handover(to: history, nonce: 0, echoed: 0)
-        hold(current, until: context.now + Timeout.pendingBranchOffer.duration(slack: .zero))
+        context.log.setPendingBranch(merger.handover(to: history, nonce: 0, echoed: 0))
+        let delay: Duration = Timeout.pendingBranchOffer.duration(slack: .zero)
+        scheduleOffers(from: context.now + delay, context)
     }
 
-    mutating func hold(_ branch: Message.Branch?, until time: Instant) {
-        (self.branch, nextOffer, offerCount) = (branch, branch == nil ? .distantFuture : time, 0)
+    mutating func scheduleOffers(from time: Instant, _ context: Context) {
+        nextOffer = context.log.pendingBranch == nil ? .distantFuture : time
+        offerCount = 0
     }
 
     /// Offers the branch to the leader when that is due, or returns it if this process is the leader.
     mutating func tick(_ context: inout Context) -> Message.Branch? {
-        guard let branch else { return nil }
+        guard nextOffer != .distantFuture else { return nil }
         let isSettled: Bool = !context.log.showsLostBranch && context.isUsable
-        if isSettled, Self.isMerged(branch, context) || offerCount == Self.offerLimit {
+        if isSettled, offerCount == Self.offerLimit { context.log.setPendingBranch(nil) }
+        guard let branch = context.log.pendingBranch else {
             self = PendingBranch()
+            return nil
         }
         guard nextOffer <= context.now else { return nil }
         nextOffer = context.now + context.timeout(.pendingBranchOffer)
@@ -49,11 +53,5 @@ struct PendingBranch: Sendable {
         guard leader != context.me else { return branch }
         context.send(.branch(branch), to: leader)
         return nil
-    }
-
-    private static func isMerged(_ branch: Message.Branch, _ context: Context) -> Bool {
-        context.log.replica.lineage.contains {
-            $0.epoch == branch.head.epoch && $0.until >= branch.head.index
-        }
     }
 }

@@ -93,10 +93,8 @@ struct Context: Sendable {
     mutating func discardEvents() { output.events = [] }
 
     /// Queues the write that brings the disk up to date, if one is due.
-    mutating func store(keeping branch: Message.Branch?) {
-        if let write = log.nextWrite(pendingBranch: branch, now: now) {
-            output.writes.append(write)
-        }
+    mutating func store() {
+        if let write = log.nextWrite(now: now) { output.writes.append(write) }
     }
 
     mutating func drain(into other: inout ConsensusOutput) {

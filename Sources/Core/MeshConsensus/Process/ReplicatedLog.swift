@@ -26,6 +26,8 @@ struct ReplicatedLog: Sendable {
     private(set) var isMember: Bool = false
     /// The state of a lost branch, shown until the next view commits so that positions never fall.
     private var displayed: Replica?
+    /// A branch that this process left for a merge, until the applied state contains it.
+    private(set) var pendingBranch: Message.Branch?
     /// Whether this process continued a room of which it had only the keys.
     private(set) var isResumed: Bool = false
     /// Whether the disk may have lost something that a predecessor promised or acknowledged.
@@ -187,6 +189,23 @@ struct ReplicatedLog: Sendable {
         chain = Log(base: snapshot.applied, hash: snapshot.appliedHash)
         (replica, commit) = (snapshot, snapshot.applied.index)
         if isLearner { view = snapshot.view } else { (displayed, checkpoints) = (nil, []) }
+        releaseMergedBranch()
+    }
+
+    /// Keeps a branch until it is merged; `nil` gives it up.
+    mutating func setPendingBranch(_ branch: Message.Branch?) { pendingBranch = branch }
+
+    /// Returns whether the applied state is known to contain all of a branch.
+    func hasMerged(_ branch: Message.Branch) -> Bool {
+        Lineage(views: replica.lineage, head: replica.applied.index).covers(branch.head)
+    }
+
+    /// Runs after every change of the applied state, because later views push a merge out of the lineage.
+    ///
+    /// The branch would then be merged a second time, and bring back what was deleted since.
+    private mutating func releaseMergedBranch() {
+        guard pendingBranch != nil else { return }
+        if pendingBranch.map(hasMerged) == true { pendingBranch = nil }
     }
 
     /// Continues with the entries of another branch, after `base` or else after the applied state.
@@ -194,6 +213,7 @@ struct ReplicatedLog: Sendable {
         if let base {
             if displayed == nil, showsOld { displayed = replica }
             (replica, commit) = (base, base.applied.index)
+            releaseMergedBranch()
             checkpoints.removeAll { $0.applied.index >= base.applied.index }
             if !chain.holds(other.base.index, other.baseHash) {
                 (chain, checkpoints) = (Log(base: other.base, hash: other.baseHash), [])
@@ -244,6 +264,7 @@ struct ReplicatedLog: Sendable {
         }
         let effect: Replica.Effect = replica.apply(entry, within: retention, verify: verify)
         checkpoints.trim(to: retention.checkpoints, for: replica)
+        releaseMergedBranch()
         if case .noop = entry.body, case .command(let command, _) = effect {
             chain.markConfirming(entry.position.index, command)
         }
@@ -300,6 +321,8 @@ struct ReplicatedLog: Sendable {
         commit = max(state.header.commit, replica.applied.index)
         (view, promised, writer) = (newestView, state.header.promised, LogWriter(state))
         (isStale, recoveredPromise) = (state.header.isStale, promised)
+        pendingBranch = state.header.pendingBranch
+        releaseMergedBranch()
     }
 
     /// Returns the view's epoch if it lists an earlier process with the same store, or else zero.
@@ -316,7 +339,7 @@ struct ReplicatedLog: Sendable {
     }
 
     /// Returns the write that brings the disk up to date, if one is due.
-    mutating func nextWrite(pendingBranch: Message.Branch?, now: Instant) -> StorageWrite? {
+    mutating func nextWrite(now: Instant) -> StorageWrite? {
         guard let genesis, var writer = writer.take() else { return nil }
         defer { self.writer = writer }
         let header: StorageHeader = StorageHeader(
