@@ -52,8 +52,9 @@ final class Dialer {
                 guard isQuiet, address != peer.address || peer.renewal == nil else { return id }
             }
             // The smaller identity's handshake is nearly done, and a second one would only cross it.
+            // A peer that has started over may never confirm, and gives its reason only when dialed.
             if let peer = name.flatMap(peers.peer), !peer.isConnected, peer.nodeID < context.nodeID,
-                let accepted = peer.unconfirmed.last?.established,
+                peer.unconfirmed.count == 1, let accepted = peer.unconfirmed.last?.established,
                 now - accepted < context.configuration.transport.keepAlive
             {
                 return id
@@ -146,8 +147,10 @@ final class Dialer {
     }
 
     /// Whether this node's dial wins a simultaneous open: its identity is smaller and the dial is recent.
+    ///
+    /// A dial to a revoked key cannot succeed, so it must not keep that node from its refusal.
     func prevails(over node: NodeID, at source: SocketAddress, now: Instant) -> Bool {
-        context.nodeID < node
+        context.nodeID < node && !context.admission.isRevoked(node)
             && dials.contains {
                 $0.reaches(node, at: source)
                     && now - $0.started < context.configuration.simultaneousWindow
