@@ -63,6 +63,7 @@ final class DemoReport {
     private let isQuiet: Bool
     private var scene = 0
     private var claims: [String] = []
+    private var warnings: [String] = []
     private var figures: [Figure] = []
 
     init(isQuiet: Bool) {
@@ -91,6 +92,13 @@ final class DemoReport {
         Terminal.print(
             figure.isEmpty ? text : "\(text.padded(66 + text.count - claim.count - 4)) \(figure)"
         )
+    }
+
+    /// Reports a condition that distorts the figures, but breaks no guarantee.
+    func warn(_ text: String) {
+        warnings.append(text)
+        guard !isQuiet else { return }
+        Terminal.print("  \(Style.yellow("!")) \(text)")
     }
 
     /// Something to know that claims nothing.
@@ -153,6 +161,7 @@ final class DemoReport {
             "seconds": .number((took.milliseconds / 10).rounded() / 100),
             "claims": .array(claims.map(JSON.string)),
             "figures": .object(figures.map { JSON.Member($0.key, .number($0.value)) }),
+            "warnings": warnings.isEmpty ? nil : .array(warnings.map(JSON.string)),
             "failed": failure.map { .string($0.message) },
         ])
     }

@@ -106,6 +106,7 @@ struct DemoStory {
             "\(word.fastSent) unreliable messages sent at 60 Hz, none out of order",
             "median \(shown(word.fastMedian))"
         )
+        if let warning = word.warning { report.warn(warning) }
         report.figure("reliableMedian", "reliable message latency, median", word.reliableMedian)
         report.figure("reliableMaximum", "reliable message latency, maximum", word.reliableMaximum)
         report.figure("fastMedian", "unreliable message latency, median", word.fastMedian)

@@ -16,6 +16,7 @@ struct DemoTraffic {
         var fastSent = 0
         var fastPercent = 0.0
         var fastMedian = Duration.zero
+        var warning: String?
     }
 
     let stage: DemoStage
@@ -67,6 +68,7 @@ struct DemoTraffic {
     func run() throws(Failure) -> Word {
         var requests: [(DemoNode, ControlClient.Pending)] = []
         var sent = 0
+        let withheldBefore: Int = try withheldCount()
         let began = SystemClock.now()
         // 2 s: a fast message each sixtieth of a second, the reliable ones spread between them.
         for tick in 0..<fastCount {
@@ -86,10 +88,16 @@ struct DemoTraffic {
             try node.control.answer(to: request, within: .seconds(20))
         }
         usleep(200_000)
-        return try check()
+        return try check(withheld: max(0, withheldCount() - withheldBefore))
     }
 
-    private func check() throws(Failure) -> Word {
+    /// Returns how many fast messages the first node has dropped instead of sending them.
+    private func withheldCount() throws(Failure) -> Int {
+        let peers: [PeerInfo] = try nodes[0].ask(.peers).decode(PeerList.self).peers
+        return peers.reduce(0) { $0 + Int($1.fastMessagesWithheld ?? 0) }
+    }
+
+    private func check(withheld: Int) throws(Failure) -> Word {
         var word = Word()
         var ages: [Duration] = []
         for node in nodes {
@@ -126,16 +134,16 @@ struct DemoTraffic {
             }
             fastAges += messages.map(\.age)
         }
-        let expected = fastCount * (nodes.count - 1)
+        let delivery = FastDelivery(
+            offered: fastCount * (nodes.count - 1),
+            withheld: withheld,
+            arrived: fastAges.count
+        )
+        try delivery.check()
         word.fastSent = fastCount
-        word.fastPercent = Double(fastAges.count) / Double(expected) * 100
+        word.fastPercent = delivery.percentArrived
         word.fastMedian = median(fastAges)
-        guard word.fastPercent > 50 else {
-            throw Failure(
-                "claim",
-                "only \(decimals(word.fastPercent, 0)) % of the unreliable messages arrived"
-            )
-        }
+        word.warning = delivery.warning
         return word
     }
 

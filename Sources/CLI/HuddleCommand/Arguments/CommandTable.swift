@@ -9,7 +9,8 @@ let commandTable: [CommandSpecification] = [
             "Starts five node processes on loopback, then demonstrates and checks joining, "
                 + "messaging, leader failover and recovery from a partition. Temporary files are "
                 + "removed unless --keep is given.",
-            "Exits with 0 if all checks pass, and with 1 if one fails.",
+            "Exits with 0 if all checks pass, and with 1 if one fails. Unreliable messages that "
+                + "could not be sent in time, as on a busy machine, cause only a warning.",
         ],
         options: [
             jsonOption,

@@ -202,6 +202,8 @@ package struct PeerInfo: Codable, Sendable {
     package var bytesReceived: UInt64?
     package var datagramsLost: UInt64?
     package var retransmittedBytes: UInt64?
+    /// The fast messages that never left, because they were late or a newer one replaced them.
+    package var fastMessagesWithheld: UInt64?
     package var cipher: String?
     /// The size of the datagrams in use; below 1,200 if the path drops larger ones.
     package var datagramBytes: Int?

@@ -235,6 +235,7 @@ struct StatusService: Sendable {
                 bytesReceived: figures?.bytesReceived,
                 datagramsLost: figures?.packetsLost,
                 retransmittedBytes: figures?.retransmittedBytes,
+                fastMessagesWithheld: figures?.fastDropped,
                 cipher: link?.cipher,
                 datagramBytes: figures?.datagramBytes
             )
