@@ -6,13 +6,27 @@ cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
 needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev pkg-config)
-test_packages=(iproute2 python3 mpv ffmpeg dbus playerctl openssl zbar-tools zsh fish groff-base
+test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
     chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools)
 
 # The latest release, whose public API must keep working, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.
-release=f1129909 lint_baseline=48e4a48
+release=d412e2d0 lint_baseline=48e4a48
+
+# The folder for what outlasts a clone: the build cache, and the results of Tools/release-check.
+# shellcheck disable=SC2034
+cache_home=$(realpath -m -- "${HUDDLE_CACHE:-${XDG_CACHE_HOME:-${HOME:-$root/.build}/.cache}}")
+
+# The tests look for the published cryptographic vectors beside the clone, and so must those of a copy.
+[ ! -d ../shared/vectors ] || export HUDDLE_VECTORS=${HUDDLE_VECTORS:-$root/../shared/vectors}
+
+# Whether this is the copy of the working tree in which Tools/cached runs its command.
+is_in_cache() { [ "${HUDDLE_CACHED_TREE:-}" -ef "$root" ]; }
+
+# The time limit of a phase that compiles. It may take any time, but not ten minutes without progress.
+# shellcheck disable=SC2034
+build_limit=idle:600
 
 say() { printf '%s\n' "$*" >&2; }
 
@@ -70,7 +84,6 @@ has_package() {
     iproute2) command -v ip ;;
     iputils-ping) command -v ping ;;
     libarchive-tools) command -v bsdtar ;;
-    dbus) command -v dbus-daemon ;;
     zbar-tools) command -v zbarimg ;;
     groff-base) command -v groff ;;
     openssh-server) [ -x /usr/sbin/sshd ] ;;
@@ -98,12 +111,7 @@ install_packages() {
         sudo -n true 2>/dev/null || return 1
         sudo=(sudo -n)
     fi
-    local install=("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive
-        apt-get install -y -q --no-install-recommends "$@")
-    "${install[@]}" >/dev/null 2>&1 && return 0
-    # The list of packages may be empty or old.
-    "${sudo[@]}" apt-get update -q >/dev/null 2>&1
-    "${install[@]}" >/dev/null
+    "${sudo[@]}" "$root/Tools/support/install-packages" "$@"
 }
 
 missing_of() {
@@ -143,7 +151,7 @@ prepare() {
 # What some tests use beside that. Without it they are skipped and say so.
 prepare_tests() {
     prepare
-    require tini procps shfmt
+    require git procps shfmt python3 python3-venv python3-pytest python3-setuptools python3-wheel
     local missing
     mapfile -t missing < <(missing_of "${test_packages[@]}")
     if [ ${#missing[@]} -gt 0 ]; then
@@ -214,9 +222,23 @@ build_shipped() {
     for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
         flags+=(-Xlinker "-l$library")
     done
-    [ -x .build/release/huddle ] || say "huddle: the first optimized build takes about ten minutes on two cores"
+    [ -x .build/release/huddle ] || say "huddle: the first optimized build takes 10 to 20 minutes on two cores"
     HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
         env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
+}
+
+# Unpacks the latest release into `released`, and makes its quick build, `$released/huddle`, unless that exists.
+released=$root/.build/released/$release
+build_released() {
+    [ ! -x "$released/huddle" ] || return 0
+    require_commit "$release"
+    rm -rf "${released%/*}"
+    mkdir -p "$released"
+    git archive "$release" | tar -x -C "$released" || exit 1
+    env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS HUDDLE_COMMIT="$release" "${quick_build[@]}" \
+        --disable-index-store --package-path "$released" --product huddle >&2 || exit 1
+    mv "$released/.build/debug/huddle" "$released/huddle" || exit 1
+    rm -rf "$released/.build"
 }
 
 # On a terminal, shows the latest line of a phase's output beside its name.
@@ -247,6 +269,7 @@ phase() {
     [ $code -eq 130 ] && exit 130
     local why="exit $code"
     [ $code -eq 124 ] && why="timed out after $limit s"
+    [[ $code -eq 124 && $limit == idle:* ]] && why="made no progress for ${limit#idle:} s"
     printf 'FAILED  %4d s  %s\n' $((SECONDS - begin)) "$why"
     causes_of "$log" | head -n 60 | sed 's/^/    /'
     printf '    full log: %s\n' "$log"
@@ -298,7 +321,8 @@ causes_of() {
 
 # The line of a log that sums it up, if it has one.
 summary_of() {
-    sed -n -e 's/^.*\(Test run with .* passed\).*$/\1/p' -e 's/^verdict: *//p' "$1" | tail -n 1
+    sed -n -e 's/^.*\(Test run with .* passed\).*$/\1/p' -e 's/^verdict: *//p' \
+        -e 's/^\([0-9]* passed.*\|Ran [0-9]* tests\) in .*/\1/p' "$1" | tail -n 1
 }
 
 # Prints the one line that says how everything went, and ends.
