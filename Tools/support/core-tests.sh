@@ -1,0 +1,45 @@
+# shellcheck shell=bash disable=SC2154 # Tools/test sources this file, and sets the variables.
+# The first test tier. It adds a few test targets to the demo's build, and needs no other program than Python.
+
+core_targets=MeshWireTests,MeshCryptoTests,MeshTransportTests,MeshConsensusTests,MeshSessionTests,DaemonTests
+# Unoptimized, these take several times as long as all the others together.
+slow_tests='ConnectionLongevityTests|ConnectionRateTests|ConnectionReliableTests/mixed|RandomHistoryTests'
+# These need a newer libsodium or a Python package.
+dependent_tests='AEGISTests|CrossCheckTests'
+
+simulate_core() {
+    run_tests "protocol tests" --filter '^Mesh' --skip "$slow_tests|$dependent_tests"
+    counted "simulation" "$limit" Tools/sweep 1..4
+    counted "consensus" "$limit" Tools/sweep 1..2 --layer consensus
+}
+
+test_core() {
+    prepare
+    has_package python3 || install_packages python3
+    products=$root/.build/debug
+    export HUDDLE_PROGRAM=$products/huddle
+    counted "build" "$build_limit" env HUDDLE_TEST_TARGETS=HuddleCommand,$core_targets "${quick_build[@]}" \
+        --build-tests || return
+
+    in_background simulate_core
+    run_tests "daemon tests" --no-parallel --filter '^DaemonTests'
+    finish_background simulate_core
+
+    # Real nodes have real timeouts, so nothing runs beside them.
+    if has_package python3; then
+        counted "real nodes" "$limit" env PYTHONPATH=Sources/Clients/python:Tests/Rooms \
+            python3 -B -m unittest test_one_version
+    else
+        counted "real nodes" 10 echo "skipped: the tests of real nodes need python3"
+    fi
+    counted "demo" 120 Tools/demo
+
+    cat <<'TEXT'
+
+These were the core tests. To run what they leave out:
+  Tools/test --all      the commands, the Swift and Python APIs, playback, browsers, scenarios and slow tests
+  Tools/test --ci       also the optimized program, more seeds, and rooms shared with the last release
+  Tools/release-check   also long sweeps, mutants, sanitizers, fuzzers and the installation
+
+TEXT
+}
