@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
 TIMED_OUT = 124
 #: The seconds that a command has to clean up after SIGTERM.
@@ -72,7 +73,8 @@ def wait(command: int, seconds: int, extends_while_busy: bool) -> int:
     earlier: set[Process] = set()
     while (status := reap(command)) is None:
         received = signal.sigwait(SIGNALS)
-        if received == signal.SIGCHLD:
+        # A blocked signal arrives even if it is ignored, as SIGHUP is under nohup.
+        if received == signal.SIGCHLD or signal.getsignal(received) == signal.SIG_IGN:
             continue
         if received == signal.SIGALRM and extends_while_busy:
             current = descendants()
@@ -85,10 +87,16 @@ def wait(command: int, seconds: int, extends_while_busy: bool) -> int:
     return status
 
 
+def prctl(option: int, value: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).prctl(option, value, 0, 0, 0) != 0:
+        raise OSError(ctypes.get_errno(), f"prctl option {option} failed")
+
+
 def main(limit: str, *arguments: str) -> int:
     # A subreaper becomes the parent of every orphan, including daemons in their own session.
-    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
-        raise OSError(ctypes.get_errno(), "cannot become a subreaper")
+    prctl(PR_SET_CHILD_SUBREAPER, 1)
+    # The command must not go on building in a folder that its killed caller had locked.
+    prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     try:
         command = os.posix_spawnp(
