@@ -21,7 +21,8 @@ def start_subscriber(node, *words, stdout=subprocess.PIPE):
     """Starts `huddle subscribe`, and returns once it is subscribed."""
     process = subprocess.Popen([HUDDLE, "subscribe", *words], env=node.environment, stdout=stdout,
                                stderr=subprocess.PIPE)
-    assert process.stderr.readline().startswith(b"subscribed")
+    line = process.stderr.readline()
+    assert line.startswith(b"subscribed"), line
     return process
 
 

@@ -5,11 +5,13 @@ import re
 import signal
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
 
 import huddle
+from huddle.cluster import Cluster
 from support import ROOT, run
 
 
@@ -68,6 +70,14 @@ def test_partition_and_cut_set_the_same_rule(mesh):
         assert (rule["peer"], rule["direction"], rule.get("conditions")) == ("bob", "both", None)
         assert rule["secondsLeft"] > 0
         ada.clear_faults()
+
+
+def test_commands_reach_a_cluster_whose_random_name_is_a_number(monkeypatch):
+    monkeypatch.setattr(tempfile._RandomNameSequence, "characters", "123456789")
+    with Cluster() as mesh:
+        ada, = mesh.start("ada")
+        result = run(ada, "status")
+        assert result.returncode == 0, result.stderr
 
 
 def test_no_node(tmp_path):

@@ -32,8 +32,8 @@ class Cluster:
         self._conditions = ""
         self._sides: list[list[LocalNode]] = []
         self._command = [os.path.abspath(found), "up", "--loopback", "--json", f"--parent={os.getpid()}"]
-        # The path of a socket must be short.
-        self._folder = Path(tempfile.mkdtemp(prefix="huddle-", dir="/tmp"))
+        # The path of a socket must be short, and /tmp/huddle-NUMBER is reserved for the user with that ID.
+        self._folder = Path(tempfile.mkdtemp(prefix="huddle-mesh-", dir="/tmp"))
         # A node ends with the thread that started it, so one thread starts them all.
         self._parent = ThreadPoolExecutor(1)
 
