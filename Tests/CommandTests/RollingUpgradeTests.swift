@@ -12,7 +12,7 @@ struct RollingUpgradeTests {
         _ = try home.run("down")
         // `Home.remove()` stops it.
         _ = try home.startShell("exec '\(folder.path)/NextLevelNode' \(name) >>log 2>&1")
-        try home.eventually("huddle status --json | grep -q '\"version\":\"1.1.0\"'")
+        try home.eventually("huddle status --json | grep -q '\"version\":\"1.2.0\"'")
     }
 
     private func awaitLevel(_ level: Int, members: Int, in home: Home) throws {
@@ -55,11 +55,11 @@ struct RollingUpgradeTests {
         for (index, name) in names.enumerated() {
             try awaitWrites()
             try upgrade(room[index], name: name)
-            try awaitLevel(index < 2 ? 0 : 1, members: 3, in: room[index])
+            try awaitLevel(index < 2 ? 1 : 2, members: 3, in: room[index])
             guard index == 1 else { continue }
             for home in room.homes {
                 try home.eventually(
-                    "huddle status | grep -q 'Huddle 1.0 by cy (needs an upgrade)$'"
+                    "huddle status | grep -q 'Huddle 1.1 by cy (needs an upgrade)$'"
                 )
             }
         }
@@ -87,19 +87,19 @@ struct RollingUpgradeTests {
         let room = try Household(Array(names.prefix(2)))
         try room[1].shell("huddle values set topic tea")
         for index in 0..<2 { try upgrade(room[index], name: names[index]) }
-        for home in room.homes { try awaitLevel(1, members: 2, in: home) }
+        for home in room.homes { try awaitLevel(2, members: 2, in: home) }
         try room[1].shell("huddle down")
         let files = "cd state/huddle/rooms; sha256sum *; stat -c '%n %y' *"
         let before = try room[1].shell(files)
         let start = try room[1].run("up", "--loopback", "--detach")
-        #expect(start.code == 2 && start.errors.contains("the room needs Huddle 1.1 or later"))
+        #expect(start.code == 2 && start.errors.contains("the room needs Huddle 1.2 or later"))
         #expect(try room[1].shell(files) == before)
 
         let guest = try Home()
         defer { guest.remove() }
         _ = try guest.up("--no-room")
         let join = try guest.run("join", try room.link())
-        #expect(join.code == 1 && join.errors.contains("the room needs Huddle 1.1 or later"))
+        #expect(join.code == 1 && join.errors.contains("the room needs Huddle 1.2 or later"))
 
         try room[0].shell("huddle down")
         try upgrade(room[1], name: names[1])

@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Upgrading one node at a time")
 struct UpgradeTests {
-    private let next = FeatureSet(level: FeatureLevel(number: 1), renumbering: .insert)
+    private let next = FeatureSet(level: FeatureLevel(number: 2), renumbering: .insert)
     private let session = SessionID(Array(1...16)) ?? .zero
 
     private func record(_ world: EngineWorld, _ index: Int) throws -> RoomRecord {
@@ -93,15 +93,15 @@ struct UpgradeTests {
         #expect(laggards(world, seenBy: 0).isEmpty)
         try install(next, on: 0, in: world)
         try install(next, on: 1, in: world)
-        #expect(levels(world) == [0, 0, 0])
-        for index in 0..<3 { #expect(laggards(world, seenBy: index) == [2: 0]) }
-        #expect(useNextLevel(on: 0, in: world) == .refused(.upgradeNeeded(type: 0x124)))
+        #expect(levels(world) == [1, 1, 1])
+        for index in 0..<3 { #expect(laggards(world, seenBy: index) == [2: 1]) }
+        #expect(useNextLevel(on: 0, in: world) == .refused(.upgradeNeeded(type: 0x224)))
         try install(.current, on: 1, in: world)
         try install(next, on: 2, in: world)
-        #expect(levels(world) == [0, 0, 0])
-        #expect(laggards(world, seenBy: 0) == [1: 0])
-        try install(next, on: 1, in: world)
         #expect(levels(world) == [1, 1, 1])
+        #expect(laggards(world, seenBy: 0) == [1: 1])
+        try install(next, on: 1, in: world)
+        #expect(levels(world) == [2, 2, 2])
         #expect(laggards(world, seenBy: 0).isEmpty)
         #expect(try record(world, 2).level == next.level)
         _ = useNextLevel(on: 0, in: world)
@@ -115,10 +115,10 @@ struct UpgradeTests {
         world.passes = { $0 != 2 && $1 != 2 }
         try install(next, on: 0, in: world)
         try install(next, on: 1, in: world)
-        #expect(levels(world) == [0, 0, 0])
+        #expect(levels(world) == [1, 1, 1])
         #expect(laggards(world, seenBy: 0) == [2: nil])
         world.passes = { _, _ in true }
-        #expect(world.run { levels(world) == [1, 1, 1] })
+        #expect(world.run { levels(world) == [2, 2, 2] })
     }
 
     @Test("so does a guest that only another side of a partition has admitted", arguments: 0..<2)
@@ -134,7 +134,7 @@ struct UpgradeTests {
         world.passes = { _, _ in true }
         world.run(.seconds(20))
         #expect(world.nodes[0].engine.view?.members.count == 2)
-        #expect(levels(world) == [0, 0, nil])
+        #expect(levels(world) == [1, 1, nil])
     }
 
     @Test(
@@ -169,7 +169,7 @@ struct UpgradeTests {
         #expect(world.count(index) { if case .roomRecord = $0 { true } else { false } } == 0)
         world.restart(index, features: next)
         world.command(index, .resumeRoom(9, record))
-        #expect(world.run { levels(world) == [1, 1] })
+        #expect(world.run { levels(world) == [2, 2] })
     }
 
     @Test(
@@ -184,7 +184,7 @@ struct UpgradeTests {
         world.run(.seconds(10))
         if usesLevel { _ = useNextLevel(on: 0, in: world) }
         try invite(1, by: 0, in: world)
-        #expect(levels(world) == (usesLevel ? [1, nil] : [0, 0]))
+        #expect(levels(world) == (usesLevel ? [2, nil] : [1, 1]))
         #expect(isToldToUpgrade(world, 1) == usesLevel)
         #expect((world.nodes[0].engine.room?.session(session)?.values["k"] != nil) == usesLevel)
     }

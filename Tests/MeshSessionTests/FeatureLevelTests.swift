@@ -7,7 +7,7 @@ import Testing
 
 @Suite("The feature level in a room's state")
 struct FeatureLevelTests {
-    private let next = FeatureSet(level: FeatureLevel(number: 1), renumbering: .insert)
+    private let next = FeatureSet(level: FeatureLevel(number: 2), renumbering: .insert)
 
     /// A room with a session, in a process that supports these features.
     private func bench(_ features: FeatureSet) throws -> Bench {
@@ -38,8 +38,8 @@ struct FeatureLevelTests {
     @Test("before the level has risen, old and new versions refuse a new entry alike, and go on")
     func early() throws {
         var (old, new) = (try bench(.current), try bench(next))
-        #expect(old.apply(newEntry) == .refused(.upgradeNeeded(type: 0x124)))
-        #expect(new.apply(newEntry) == .refused(.upgradeNeeded(type: 0x124)))
+        #expect(old.apply(newEntry) == .refused(.upgradeNeeded(type: 0x224)))
+        #expect(new.apply(newEntry) == .refused(.upgradeNeeded(type: 0x224)))
         #expect(old.room.snapshot() == new.room.snapshot())
         #expect(old.room.upgradeNeeded == nil && old.current != nil)
     }

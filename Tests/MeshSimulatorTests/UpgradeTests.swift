@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Upgrades")
 struct UpgradeTests {
-    private let next = FeatureLevel(number: 1)
+    private let next = FeatureLevel(number: 2)
     private let lives = (0..<3).map { Life(node: $0, incarnation: 1) }
 
     private func checker(upgraded: Int) -> LevelSupport {

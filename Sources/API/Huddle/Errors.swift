@@ -161,6 +161,9 @@ extension JoinError: CustomStringConvertible {
             "check that the invitation is still open; if multicast is blocked, use the link. "
                 + Self.firewallHint
         case .unconfirmed: "check the code and try again, or ask a member for a new invitation"
+        case .incompatible(let theirs)
+        where (1...Int(FeatureLevel.current.number)).contains(theirs >> 8):
+            "start this node without a limit on its feature level; a room's level never falls"
         case .incompatible where requiredVersion != nil: "upgrade Huddle on this machine"
         case .incompatible: "upgrade the older Huddle; any two 1.x versions work together"
         case .roomFull: "a member must leave first"

@@ -1,5 +1,6 @@
 package import MeshEngine
 public import MeshFaults
+import MeshSession
 package import MeshWire
 
 /// What a node is told at its start.
@@ -53,6 +54,10 @@ public struct NodeConfiguration: Sendable {
     /// It is called for one event at a time, not on the node's thread. If it falls 4,096 events
     /// behind, it loses the oldest.
     public var logHandler: (@Sendable (LogEvent) -> Void)?
+    /// The highest feature level that this node lets its room reach; `nil`, the default, is this version's own.
+    ///
+    /// Level 0 keeps the room open to Huddle 1.0. The node cannot enter a room that already has a higher level.
+    public var featureLevel: UInt8?
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
     /// Whether a channel that never had a reader stops holding its senders back after 10 s.
@@ -84,6 +89,14 @@ public struct NodeConfiguration: Sendable {
 
     /// The name as the room takes it: clean, and at most 64 bytes, cut between characters.
     package var displayName: String { SafeText.clean(name, toBytes: Profile.nameBytes) }
+
+    func apply(to engine: inout EngineConfiguration) {
+        if let featureLevel {
+            let level: FeatureLevel = min(FeatureLevel(number: featureLevel), .current)
+            engine.features = FeatureSet(level: level, renumbering: nil)
+        }
+        adapt(&engine)
+    }
 
     /// What the node shows at first.
     var profile: Profile { Profile(name: displayName, colour: colour, device: device) }

@@ -49,7 +49,7 @@ struct NodeParts: ~Copyable {
         if let path = configuration.personKeyFile {
             engineConfiguration.person = try Self.identity(path)
         }
-        configuration.adapt(&engineConfiguration)
+        configuration.apply(to: &engineConfiguration)
         let engine = Engine(
             configuration: engineConfiguration,
             identity: identity,
@@ -88,7 +88,7 @@ struct NodeParts: ~Copyable {
         engineConfiguration.unixOrigin = place.unixOrigin
         if place.disk?.isDurable == true { engineConfiguration.kind = .durable(store: 0) }
         engineConfiguration.profile = configuration.profile.inner
-        configuration.adapt(&engineConfiguration)
+        configuration.apply(to: &engineConfiguration)
         engine = Engine(
             configuration: engineConfiguration,
             identity: identity,

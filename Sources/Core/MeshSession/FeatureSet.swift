@@ -2,7 +2,7 @@ package import MeshWire
 
 /// The feature level that a process supports, with the log entries that this adds to the build's own.
 ///
-/// The product always uses ``current``. Tests make a higher level, to stand in for a later version.
+/// A node uses ``current`` unless its user sets a lower level. Tests make a higher level, to stand in for a later version.
 package struct FeatureSet: Sendable {
     package static let current: FeatureSet = FeatureSet(level: .current, renumbering: nil)
 

@@ -4,8 +4,10 @@
 package struct FeatureLevel: Hashable, Comparable, Sendable {
     /// The level of version 1.0, at which every room begins.
     package static let base: FeatureLevel = FeatureLevel(number: 0)
+    /// The level of version 1.1.
+    package static let one: FeatureLevel = FeatureLevel(number: 1)
     /// The highest level that this build supports.
-    package static let current: FeatureLevel = base
+    package static let current: FeatureLevel = one
 
     package let number: UInt8
 

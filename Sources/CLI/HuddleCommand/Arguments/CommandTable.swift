@@ -133,6 +133,7 @@ let commandTable: [CommandSpecification] = [
                 "TIME",
                 "continue without a majority after this time, such as 30s"
             ),
+            .value("--feature-level", "N", "keep the room open to Huddle 1.N"),
             .value("--name", "NAME", "set and remember the display name (default: user@host)"),
             .value(
                 "--join-file",

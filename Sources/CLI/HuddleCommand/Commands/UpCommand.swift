@@ -6,6 +6,7 @@ import HuddleSQLite
 import MeshCrypto
 import MeshEngine
 import MeshFaults
+import MeshWire
 import MeshStore
 
 /// `huddle up`: runs a node, in the foreground or detached.
@@ -51,6 +52,10 @@ enum UpCommand {
         configuration.releasesUnreadChannels = true
         configuration.remembersOffers = places.hasTransfers
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
+        configuration.featureLevel = try invocation.number(
+            "--feature-level",
+            in: 0...FeatureLevel.current.number
+        )
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
         guard !(invocation.has("--room") && invocation.has("--no-room")) else {

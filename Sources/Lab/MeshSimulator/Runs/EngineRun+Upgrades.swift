@@ -53,7 +53,7 @@ extension EngineRun {
         }
         guard isDue, members.count > 1 else { return }
         let limit: Instant = world.time + .seconds(10)
-        while members.contains(where: { $0.room?.level == .current }) {
+        while members.contains(where: { $0.room.map { $0.level <= .current } == true }) {
             guard world.time < limit else {
                 throw Violation("the feature level rises once all support it", diagnosis)
             }
