@@ -32,7 +32,7 @@ import Testing
         let told = bench.events().compactMap { event in
             if case .logAppended(Bench.session, let record) = event { record } else { nil }
         }
-        #expect(told == log.entries)
+        #expect(told == Array(log.entries))
     }
 
     @Test("the newest 1,024 entries are kept, and of these as many as cost 256 KiB")

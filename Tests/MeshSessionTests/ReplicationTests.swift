@@ -277,7 +277,7 @@ struct Follower: Equatable {
             options = session.options
             leadMode = session.leadMode
             journal = session.journal
-            log = session.log.entries
+            log = Array(session.log.entries)
             for entry in session.values.entries { values[entry.key] = entry.value }
         }
     }

@@ -6,7 +6,7 @@ package import MeshWire
 /// state stays small and a newcomer still sees what was last.
 package struct OrderedLog: Hashable, Sendable {
     /// The newest entries, oldest first, with ascending indices and no gap.
-    package private(set) var entries: [LogRecord] = []
+    package private(set) var entries: ChunkedQueue<LogRecord> = ChunkedQueue()
     /// The index of the entry that comes next; the first one has 0.
     package private(set) var nextIndex: UInt64 = 0
     /// What the kept entries cost, in bytes.
@@ -19,15 +19,13 @@ package struct OrderedLog: Hashable, Sendable {
         nextIndex = record.index + 1
         entries.append(record)
         byteCount += Self.cost(record.payload)
-        let excess = entries.indices.prefix { place in
-            guard
-                entries.count - place > limit
-                    || byteCount > SessionLimits.logBytes
-            else { return false }
-            byteCount -= Self.cost(entries[place].payload)
-            return true
+        trim(keeping: limit)
+    }
+
+    private mutating func trim(keeping limit: Int) {
+        while entries.count > limit || byteCount > SessionLimits.logBytes {
+            byteCount -= Self.cost(entries.removeFirst().payload)
         }
-        entries.removeFirst(excess.count)
     }
 
     /// The same as a snapshot does; `false` if it cannot be.
