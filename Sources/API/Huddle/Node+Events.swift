@@ -196,7 +196,7 @@ extension Node {
             .leadChanged(let id, _, _, _),
             .valueChanged(let id, _, _, _), .logAppended(let id, _), .logRolledBack(let id, _),
             .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
-            .optionsChanged(let id, _):
+            .optionsChanged(let id, _), .logReplaced(let id):
             registry[id].apply(event, on: self)
         case .moveRefused, .stateRequested, .leadModeChanged, .playbackChanged, .upgradeNeeded:
             break

@@ -10,7 +10,7 @@ final class SessionHub {
     /// What ends when the local participant leaves.
     final class Participation {
         let events: Broadcast<SessionEvent> = Broadcast(capacity: 4096)
-        let log: Broadcast<LogChange> = Broadcast(capacity: 1024)
+        var log: Broadcast<LogChange> = Broadcast(capacity: 1024)
         let attachments: Broadcast<[Attachment]> = Broadcast(capacity: 64)
         let journal: Broadcast<JournalChange> = Broadcast(capacity: 4096)
         let playback: Broadcast<PlaybackView> = Broadcast(capacity: 1)
@@ -187,6 +187,10 @@ final class SessionHub {
             participation.pendingEntries.removeAll { $0.id == entry.id }
             participation.log.send(.confirmed(entry))
         case .logRolledBack(_, let records): rollBack(records.map { LogEntry($0).id })
+        case .logReplaced:
+            // The closure would decide on what the ended readers have built.
+            if !participation.log.subscribers.isEmpty { participation.decider = nil }
+            participation.log = Broadcast(capacity: 1024)
         case .attachmentAdded(_, let record):
             willChangeAttachments(byAdding: true)
             attachments.append(Attachment(record, of: id))

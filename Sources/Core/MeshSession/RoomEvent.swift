@@ -45,6 +45,8 @@ package enum RoomEvent: Hashable, Sendable {
     case logAppended(SessionID, LogRecord)
     /// Entries stand in the sequence no more, oldest first: they were a branch's that lost a merge.
     case logRolledBack(SessionID, [LogRecord])
+    /// Entries that are no longer kept may have been lost, so the log's readers must start over.
+    case logReplaced(SessionID)
     /// The arbiter answered a move with a no; whoever did not follow the log does not hear of it.
     case moveRefused(SessionID, MoveID, note: String)
     /// An attachment stands in the session's journal.

@@ -112,21 +112,17 @@ struct RoomDifference {
         }
     }
 
-    /// What both have up to the first entry that differs stays.
-    ///
-    /// Of what neither keeps nothing is known: who reads sees a gap in the indices.
+    /// Rolls the old log back to the last entry that both have, and appends the rest of the new one.
     private mutating func append(_ log: OrderedLog, in id: SessionID, from old: OrderedLog) {
-        guard log != old else { return }
-        let kept = old.entries.prefix { record in
-            guard let first = log.entries.first, record.index >= first.index else {
-                return record.index < log.nextIndex
-            }
-            return log.entry(at: record.index) == record
-        }
-        let rolledBack = Array(old.entries.dropFirst(kept.count))
-        if !rolledBack.isEmpty { events.append(.logRolledBack(id, rolledBack)) }
-        let next = rolledBack.first?.index ?? old.nextIndex
-        for record in log.entries where record.index >= next {
+        let overlap: UInt64 = max(old.firstIndex, log.firstIndex)
+        let lastCommon: LogRecord? = old.entries.last { log.entry(at: $0.index) == $0 }
+        let fork: UInt64 = lastCommon.map { $0.index + 1 } ?? overlap
+        let lost: [LogRecord] = old.entries.filter { $0.index >= fork }
+        if !lost.isEmpty { events.append(.logRolledBack(id, lost)) }
+        // Without a common entry, the logs may have parted earlier. A gap in the indices shows that by itself.
+        let isUncertain: Bool = lastCommon == nil && overlap > 0 && log.firstIndex <= old.nextIndex
+        if isUncertain { events.append(.logReplaced(id)) }
+        for record in log.entries where isUncertain || record.index >= fork {
             events.append(.logAppended(id, record))
         }
     }

@@ -30,7 +30,7 @@ enum EngineScenarioEvent: String, ScenarioEvent {
     case participantBack, participantReturned, participantLeft, leadChanged, leadModeChanged
     case stateRequested, valueChanged, conflictFound, conflictSettled, logAppended
     case logRolledBack, moveRefused, attachmentAdded, attachmentRemoved, playbackChanged
-    case upgradeNeeded
+    case upgradeNeeded, logReplaced
 
     init(_ event: RoomEvent) {
         switch event {
@@ -56,6 +56,7 @@ enum EngineScenarioEvent: String, ScenarioEvent {
         case .conflictSettled: self = .conflictSettled
         case .logAppended: self = .logAppended
         case .logRolledBack: self = .logRolledBack
+        case .logReplaced: self = .logReplaced
         case .moveRefused: self = .moveRefused
         case .attachmentAdded: self = .attachmentAdded
         case .attachmentRemoved: self = .attachmentRemoved

@@ -73,8 +73,10 @@ public struct SessionLog: Sendable {
     /// The entries that are kept, then what changes, in the order of the sequence.
     ///
     /// A reader more than 1,024 changes behind loses the oldest, and sees it as a gap in
-    /// ``LogEntry/index``, as does who was away for longer than the entries are kept. Ends with this
-    /// node's part in the session.
+    /// ``LogEntry/index``, as does one that was away for longer than the entries are kept. A gap may hide a rollback.
+    ///
+    /// The sequence ends with this node's part in the session. It also ends if a merge may have rolled back entries that
+    /// are no longer kept; ``Arbiter/decide(_:)`` must then be called again. After a gap or an end, fetch the state anew.
     public func changes() async -> MailboxSequence<LogChange> {
         await node.withHub(of: session) { hub, node in
             let confirmed: [LogChange] =
