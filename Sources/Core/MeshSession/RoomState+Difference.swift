@@ -35,7 +35,7 @@ struct RoomDifference {
             )
         }
         for session in new.sessions {
-            if let before = old.session(session.id), before.startedAt == session.startedAt {
+            if let before = old.session(session.id), session.continues(before) {
                 append(session, from: before)
             } else {
                 if old.session(session.id) != nil {
@@ -158,6 +158,13 @@ struct RoomDifference {
 }
 
 extension RoomSession {
+    /// Whether this is the same session to its participants.
+    ///
+    /// If both sides of a partition start one standing session, the merge moves the loser's participants into the winner's.
+    fileprivate func continues(_ old: RoomSession) -> Bool {
+        startedAt == old.startedAt || old.participants.contains { participant($0.id) != nil }
+    }
+
     /// The session as it was when it started: nobody in it, no values.
     fileprivate var started: RoomSession {
         RoomSession(
