@@ -118,6 +118,8 @@ extension Engine {
         do throws(CommandRefusal) {
             try command.validate()
             let type: UInt16 = configuration.features.type(of: command.type)
+            // A stored log outlasts a restart only from level 1 on.
+            if command.type == .append, process.isDurable { raiseLevel(isWaiting: true, now: now) }
             guard reachLevel(forCommandType: type, now: now) else {
                 throw .upgradeNeeded(type: type)
             }

@@ -12,6 +12,8 @@ package struct OrderedLog: Hashable, Sendable {
     /// What the kept entries cost, in bytes.
     package private(set) var byteCount = 0
 
+    package var isUnused: Bool { nextIndex == 0 }
+
     /// What an entry costs beside its content, in bytes.
     static let overheadBytes = 96
 

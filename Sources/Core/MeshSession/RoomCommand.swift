@@ -210,7 +210,7 @@ package enum SessionLifetime: UInt8, CaseIterable, Sendable {
     case untilEmpty = 0
     /// Until the initiator's participant left, or the last one.
     case endsWhenInitiatorLeaves = 1
-    /// While it has participants or values; a session becomes so when a participant with a disk goes down.
+    /// While it has participants, values or (from level 1) a log; a session becomes so when a participant with a disk goes down.
     case stored = 2
 }
 

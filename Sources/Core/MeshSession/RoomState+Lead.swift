@@ -89,7 +89,8 @@ extension RoomState {
         let isOrphan =
             session.lifetime == .endsWhenInitiatorLeaves
             && participant.process == session.initiator
-        let isKept: Bool = session.lifetime == .stored && session.values.count > 0
+        let hasLog: Bool = level >= .one && !session.log.isUnused
+        let isKept: Bool = session.lifetime == .stored && (session.values.count > 0 || hasLog)
         if isOrphan || session.participants.isEmpty && !isKept {
             end(sessionAt: index, isOrphan ? .initiatorLeft : .everyoneLeft)
         } else if session.lead == id {
