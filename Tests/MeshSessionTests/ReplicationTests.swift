@@ -327,7 +327,9 @@ struct Follower: Equatable {
             case .logRolledBack(let id, let records):
                 #expect(sessions[id]?.log.suffix(records.count) == records[...])
                 sessions[id]?.log.removeLast(records.count)
-            case .conflictFound, .conflictSettled, .stateRequested, .moveRefused, .playbackChanged:
+            case .logReplaced(let id): sessions[id]?.log = []
+            case .sessionChanged, .conflictFound, .conflictSettled, .stateRequested, .moveRefused,
+                .playbackChanged:
                 break
             case .participantAway(let id, let participant):
                 sessions[id]?.participants[participant.id] = false

@@ -198,7 +198,8 @@ extension Node {
             .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
             .optionsChanged(let id, _), .logReplaced(let id):
             registry[id].apply(event, on: self)
-        case .moveRefused, .stateRequested, .leadModeChanged, .playbackChanged, .upgradeNeeded:
+        case .moveRefused, .stateRequested, .leadModeChanged, .playbackChanged, .upgradeNeeded,
+            .sessionChanged:
             break
         }
     }

@@ -60,10 +60,10 @@ public struct NodeConfiguration: Sendable {
     public var featureLevel: UInt8?
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
-    /// Whether a channel that never had a reader stops holding its senders back after 10 s.
+    /// Whether the node joins sessions for the clients of a control socket.
     ///
-    /// It is for nodes that join sessions for clients, each of which reads only some channels.
-    package var releasesUnreadChannels: Bool = false
+    /// It then leaves the host's role to others, and a channel that never had a reader holds senders back for only 10 s.
+    package var servesClients: Bool = false
     /// Whether resuming a room notes this node's file offers, which takes another pass over the stored log.
     package var remembersOffers: Bool = false
     /// Receives each packet with its plaintext while the node has a fault rule; only the lab sets it.
@@ -95,6 +95,7 @@ public struct NodeConfiguration: Sendable {
             let level: FeatureLevel = min(FeatureLevel(number: featureLevel), .current)
             engine.features = FeatureSet(level: level, renumbering: nil)
         }
+        engine.declinesHosting = servesClients
         adapt(&engine)
     }
 

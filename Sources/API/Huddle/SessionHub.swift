@@ -55,6 +55,8 @@ final class SessionHub {
     private(set) var end: GroupSessionError?
     /// Why the last local participation ended.
     private(set) var invalidation: GroupSessionError?
+    /// The log as its readers have been sent it; the engine's may be ahead.
+    private(set) var logHead: LogMark = .start
     private(set) var attachments: [Attachment] = []
     private(set) var queues: [(channel: Channel, queue: SharedReadQueue)] = []
 
@@ -141,7 +143,7 @@ final class SessionHub {
                 return unread[0].queue.update { $0.drop(batch) }
             }
         }
-        if node.configuration.releasesUnreadChannels, channel.lane == .reliable {
+        if node.configuration.servesClients, channel.lane == .reliable {
             queue(channel).update { $0.open() }
         }
         if routes.count >= FlowControl.channelsPerSession { routes = [:] }
@@ -184,9 +186,12 @@ final class SessionHub {
             observers.values.send(ValueChange(key: key, value: value.flatMap(Value.init)))
         case .logAppended(_, let record):
             let entry = LogEntry(record)
+            logHead = LogMark(after: record)
             participation.pendingEntries.removeAll { $0.id == entry.id }
             participation.log.send(.confirmed(entry))
-        case .logRolledBack(_, let records): rollBack(records.map { LogEntry($0).id })
+        case .logRolledBack(_, let records):
+            logHead = node.state(of: key)?.log.mark(count: records[0].index) ?? .start
+            rollBack(records.map { LogEntry($0).id })
         case .logReplaced:
             // The closure would decide on what the ended readers have built.
             if !participation.log.subscribers.isEmpty { participation.decider = nil }

@@ -204,7 +204,9 @@ package struct Engine: ~Copyable {
         advanceDismissal(now: now)
         advanceUpkeep(to: now)
         raiseLevel(now: now)
-        if leases.deadline ?? .distantFuture <= now { reviewLeases(now: now) }
+        // At level 0, a move that this node cannot decide arrives without a change of the room.
+        let mayHoldMove: Bool = configuration.declinesHosting && observer.seen.level == .base
+        if mayHoldMove || leases.deadline ?? .distantFuture <= now { reviewLeases(now: now) }
         advancePlayback(to: now)
         dialContacts(now: now)
         if let peer = directory.advance(links: links, endpoint: &endpoint, now: now) {

@@ -35,6 +35,8 @@ package struct EngineConfiguration: Sendable {
     package var retention: RetentionLimits = .standard
     /// The feature level that this process supports.
     package var features: FeatureSet = .current
+    /// Whether the node joins sessions for clients, and so leaves the host's role to others.
+    package var declinesHosting: Bool = false
     /// Adapts the consensus of a room, whose identifier stands in it already.
     package var consensus: @Sendable (inout ConsensusConfiguration) -> Void = { _ in }
     /// Checks the signatures of commands, log heads and relayed messages.

@@ -6,6 +6,8 @@ package struct Proposal: Sendable {
     package let move: MoveID
     package let sender: Participant
     package let payload: [UInt8]
+    /// How often the application has decided it.
+    fileprivate var decisionCount: Int = 0
 }
 
 /// Sends proposals to the current arbiter, and commits this participant's decisions.
@@ -17,6 +19,7 @@ final class Arbitration {
         let request: RequestID
         let move: MoveID
         let command: RoomCommand
+        let basis: DecisionBasis
         var needsSubmission: Bool = true
     }
 
@@ -33,6 +36,8 @@ final class Arbitration {
     }
 
     private static let pendingLimit: Int = 64
+    /// After so many outdated decisions, plain appends no longer count; a steady stream would block every move.
+    private static let strictDecisions: Int = 3
     private static let retryInterval: Duration = .milliseconds(250)
     private static let resendInterval: Duration = .seconds(5)
 
@@ -41,6 +46,8 @@ final class Arbitration {
     /// The local proposals; only the first is in progress.
     private var outgoing: [(request: RequestID, payload: [UInt8])] = []
     private var attempt: Attempt?
+    /// The log when the first local proposal was last known to have no answer.
+    private var unansweredAt: LogMark?
     /// At most one proposal per participant, in order of arrival.
     private var incoming: [Proposal] = []
     private var decision: Decision?
@@ -82,9 +89,16 @@ final class Arbitration {
         )
     }
 
-    func decide(_ move: MoveID, with command: RoomCommand, request: RequestID) {
-        decision = Decision(request: request, move: move, command: command)
-        (deadline, announced) = (port.now, nil)
+    func decide(_ move: MoveID, with command: RoomCommand, seen: LogMark, request: RequestID) {
+        deadline = port.now
+        announced = nil
+        guard let index = incoming.firstIndex(where: { $0.move == move }) else { return }
+        incoming[index].decisionCount += 1
+        let basis = DecisionBasis(
+            seen,
+            allowsAppends: incoming[index].decisionCount > Self.strictDecisions
+        )
+        decision = Decision(request: request, move: move, command: command, basis: basis)
     }
 
     /// Takes the log's response to a decision, which is submitted again until it is refused or applied.
@@ -94,8 +108,11 @@ final class Arbitration {
         guard let move = decision?.move, decision?.request == request else { return false }
         decision?.needsSubmission = true
         if case .refused(let refusal) = result {
-            // After a change of arbiter the move stays queued, in case the role comes back.
-            if case .notLead = refusal {} else { incoming.removeAll { $0.move == move } }
+            switch refusal {
+            // The move is decided again: on the newer log, or if the role comes back.
+            case .stale, .notLead: break
+            default: incoming.removeAll { $0.move == move }
+            }
             (decision, announced) = (nil, nil)
         }
         return true
@@ -104,6 +121,14 @@ final class Arbitration {
     func answer(_ move: MoveID, _ result: Result<LogRecord, ProtocolFailure>) {
         guard move.participant == port.local, outgoing.first?.request == move.number else { return }
         port.emit(.moveAnswered(outgoing.removeFirst().request, result))
+    }
+
+    /// Takes a refusal; one without a note may only be inferred from a log that lacks the answer.
+    func refuse(_ move: MoveID, note: String) {
+        let log: OrderedLog? = port.state?.log
+        let isComplete: Bool =
+            log?.firstIndex == 0 || unansweredAt.flatMap { log?.entries(after: $0) } != nil
+        answer(move, .failure(isComplete || !note.isEmpty ? .refused(note) : .timedOut))
     }
 
     func advance() {
@@ -119,8 +144,16 @@ final class Arbitration {
             decision = nil
         }
         if mayRetry, let pending = decision, pending.needsSubmission {
-            decision?.needsSubmission = false
-            port.submit(pending.command, as: pending.request)
+            if pending.basis.holds(in: state.log) {
+                decision?.needsSubmission = false
+                // At level 0 the room cannot repeat this check.
+                port.submit(
+                    port.level >= .one ? pending.command.based(on: pending.basis) : pending.command,
+                    as: pending.request
+                )
+            } else {
+                decision = nil
+            }
         }
         if pendingMove?.move != announced {
             announced = pendingMove?.move
@@ -141,9 +174,10 @@ final class Arbitration {
             if state.isDecided(move) {
                 // A snapshot of the room skipped the event that carried the answer.
                 let record: LogRecord? = state.log.entries.last { $0.draft.answers == move }
-                answer(move, record.map { .success($0) } ?? .failure(.refused("")))
+                if let record { answer(move, .success(record)) } else { refuse(move, note: "") }
                 continue
             }
+            unansweredAt = state.log.head
             if state.leadMode == .none {
                 answer(move, .failure(.noArbiter))
                 continue

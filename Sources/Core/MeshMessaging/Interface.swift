@@ -21,8 +21,8 @@ package enum MessagingCommand: Sendable {
     indirect case provideState(SessionID, Position, StateContent)
     /// Answered by `moveAnswered`. Request numbers must increase.
     case propose(RequestID, SessionID, [UInt8])
-    /// Commits an `append` or `refuseMove` for the pending move. Not answered.
-    indirect case decide(RequestID, SessionID, MoveID, RoomCommand)
+    /// Commits an `append` or `refuseMove` for the pending move, if the log is still as `seen`. Not answered.
+    indirect case decide(RequestID, SessionID, MoveID, RoomCommand, seen: LogMark)
 }
 
 /// A notification for the application.

@@ -147,8 +147,13 @@ package final class Messaging {
                 return context.events.append(.moveAnswered(request, .failure(.notJoined)))
             }
             own.arbitration.propose(payload, request: request)
-        case .decide(let request, let session, let move, let command):
-            participation(session)?.arbitration.decide(move, with: command, request: request)
+        case .decide(let request, let session, let move, let command, let seen):
+            participation(session)?.arbitration.decide(
+                move,
+                with: command,
+                seen: seen,
+                request: request
+            )
         }
         hasProtocolWork = true
     }

@@ -11,6 +11,8 @@ struct SessionPort {
     var now: Instant { context.now }
     var state: RoomSession? { context.roster.room?.session(session) }
 
+    var level: FeatureLevel { context.roster.room?.level ?? .base }
+
     func contains(_ id: ParticipantID) -> Bool { context.roster.contains(id, in: session) }
     func maySend(_ id: ParticipantID) -> Bool { context.roster.sender(id, in: session) != nil }
     func emit(_ event: MessagingEvent) { context.events.append(event) }
@@ -78,7 +80,7 @@ final class Participation {
         case .logAppended(port.session, let record):
             if let move = record.draft.answers { arbitration.answer(move, .success(record)) }
         case .moveRefused(port.session, let move, let note):
-            arbitration.answer(move, .failure(.refused(note)))
+            arbitration.refuse(move, note: note)
         default: break
         }
     }

@@ -102,10 +102,13 @@ package struct MoveID: Hashable, Sendable {
 
 extension RoomSession {
     /// The participant that decides moves: the lead, or while that is away the present one that joined
-    /// first; `nil` in a session without a lead.
+    /// first; `nil` in a session without a lead. Those that decline the role come last.
     package var arbiter: ParticipantID? {
         guard let lead else { return nil }
-        return participant(lead)?.isPresent == true ? lead : successor
+        let holder: Participant? = participant(lead).flatMap { $0.isPresent ? $0 : nil }
+        if holder?.declinesHosting == false { return lead }
+        return participants.first { $0.isPresent && !$0.declinesHosting }?.id ?? holder?.id
+            ?? successor
     }
 
     /// Whether the move was answered, or one of the same participant after it.

@@ -34,6 +34,9 @@
 //   0x33 removeAttachments  n · n × attachment 16, n ≤ 32
 //   0x38 playback       operation (see PlaybackOperation+Coding.swift)
 //   0x40 acknowledgeConflict   subject u8 · text key
+//   0x101 acceptMove, 0x102 rejectMove   as append and refuseMove · mark · allowsAppends u8
+//   0x103 declineHosting   empty
+//   mark                count u64 · position 24
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
 
 import MeshTimeline
@@ -94,7 +97,14 @@ extension RoomCommand {
         case .removeEphemeral(let owner, let key):
             writer.write(owner)
             writer.writeString(key)
-        case .leave, .takeLead, .requestState:
+        case .acceptMove(let draft, let basis):
+            writer.write(draft)
+            basis.encode(into: &writer)
+        case .rejectMove(let move, let note, let basis):
+            writer.write(move)
+            writer.writeString(note)
+            basis.encode(into: &writer)
+        case .leave, .takeLead, .requestState, .declineHosting:
             break
         case .expire(let participant), .giveLead(let participant):
             writer.write(participant)
@@ -255,6 +265,19 @@ extension RoomCommand {
             command = .append(try reader.readDraft(limit: most))
         case .refuseMove:
             command = .refuseMove(try reader.readMove(), note: try reader.readString(limit: most))
+        case .acceptMove:
+            command = .acceptMove(
+                try reader.readDraft(limit: most),
+                try DecisionBasis(reading: &reader)
+            )
+        case .rejectMove:
+            command = .rejectMove(
+                try reader.readMove(),
+                note: try reader.readString(limit: most),
+                try DecisionBasis(reading: &reader)
+            )
+        case .declineHosting:
+            command = .declineHosting
         case .addAttachment:
             guard payload.count <= SessionLimits.entryBytes else {
                 throw .overLimit(UInt64(payload.count), at: 0)

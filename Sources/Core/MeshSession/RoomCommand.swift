@@ -81,6 +81,12 @@ package enum RoomCommand: Hashable, Sendable {
     case playback(PlaybackOperation)
     /// 0x40: a conflict is seen and needs no memory any more.
     case acknowledgeConflict(Conflict.Subject, key: String)
+    /// 0x101: the arbiter appends its answer to a move, unless the log has changed since it decided.
+    case acceptMove(LogDraft, DecisionBasis)
+    /// 0x102: the arbiter refuses a move, on the same condition.
+    case rejectMove(MoveID, note: String, DecisionBasis)
+    /// 0x103: the origin's participant is the host only while no other can be.
+    case declineHosting
 }
 
 extension RoomCommand {
@@ -127,6 +133,9 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case removeAttachments = 0x33
     case playback = 0x38
     case acknowledgeConflict = 0x40
+    case acceptMove = 0x101
+    case rejectMove = 0x102
+    case declineHosting = 0x103
 }
 
 extension CommandType {
@@ -321,6 +330,9 @@ extension RoomCommand {
         case .removeAttachments: .removeAttachments
         case .playback: .playback
         case .acknowledgeConflict: .acknowledgeConflict
+        case .acceptMove: .acceptMove
+        case .rejectMove: .rejectMove
+        case .declineHosting: .declineHosting
         }
     }
 
@@ -365,9 +377,9 @@ extension RoomCommand {
                 edits.reduce(0, { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) + 8 })
                     < Limits.editBytes
             else { throw .full(.values, limit: Limits.sessionValueBytes) }
-        case .append(let draft):
+        case .append(let draft), .acceptMove(let draft, _):
             try Self.require(draft.payload.count, atMost: Limits.valueBytes)
-        case .refuseMove(_, let note):
+        case .refuseMove(_, let note), .rejectMove(_, let note, _):
             try Self.require(note.utf8.count, atMost: SessionLimits.noteBytes)
         case .addAttachment(let entry):
             try entry.validate()
@@ -381,7 +393,8 @@ extension RoomCommand {
         case .acknowledgeConflict(_, let key), .removeEphemeral(_, let key):
             try Self.require(key.utf8.count, atMost: Limits.keyBytes)
         case .endSession, .join, .leave, .expire, .giveLead, .takeLead, .setLeadMode,
-            .removeAttachment, .requestState, .releaseLock, .expireLocks, .raiseLevel:
+            .removeAttachment, .requestState, .releaseLock, .expireLocks, .raiseLevel,
+            .declineHosting:
             break
         }
     }

@@ -47,6 +47,8 @@ package enum RoomEvent: Hashable, Sendable {
     case logRolledBack(SessionID, [LogRecord])
     /// Entries that are no longer kept may have been lost, so the log's readers must start over.
     case logReplaced(SessionID)
+    /// Something without an event of its own has changed, such as the feature level or who may be the host.
+    case sessionChanged(SessionID)
     /// The arbiter answered a move with a no; whoever did not follow the log does not hear of it.
     case moveRefused(SessionID, MoveID, note: String)
     /// An attachment stands in the session's journal.

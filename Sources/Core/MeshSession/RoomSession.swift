@@ -90,6 +90,8 @@ package struct RoomSession: Hashable, Sendable {
         participants.first { $0.isPresent }?.id
     }
 
+    var hostDecliners: [ParticipantID] { participants.filter(\.declinesHosting).map(\.id) }
+
     /// The bytes of activity, values, journal, log and playback, what ``SessionLimits/stateBytes`` counts.
     var byteCount: Int {
         journal.reduce(activity.byteCount + values.byteCount + log.byteCount + playback.byteCount) {
@@ -112,6 +114,8 @@ package struct Participant: Hashable, Sendable {
     package internal(set) var isPresent: Bool
     /// The number of its last move that was answered; zero for none.
     package internal(set) var decidedMove: UInt64 = 0
+    /// Whether it is in the session only for clients, which cannot act as the host.
+    package internal(set) var declinesHosting: Bool = false
 
     /// The identifier of the participant that a join command makes (`30-consensus.md` §12).
     ///

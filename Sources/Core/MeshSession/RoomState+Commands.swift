@@ -34,7 +34,7 @@ extension RoomState {
         case .raiseLevel(let next, let view):
             // A later view may have members that the leader did not check.
             guard origin.tag == leader, position.epoch == view else { throw .notLeader }
-            level = max(level, next)
+            raiseLevel(to: next)
             return .done
         default:
             break
@@ -112,10 +112,23 @@ extension RoomState {
             try requireSteward(caller, sessionAt: index)
             set(mode, by: caller, sessionAt: index)
             return .done
-        case .append(let draft):
+        case .acceptMove(_, let basis) where !basis.holds(in: sessions[index].log),
+            .rejectMove(_, _, let basis) where !basis.holds(in: sessions[index].log):
+            throw .stale
+        case .append(let draft) where draft.answers != nil && level >= .one:
+            // It was decided before the level rose, and does not say on what.
+            throw .stale
+        case .declineHosting:
+            for place in sessions[index].participants.indices
+            where sessions[index].participants[place].id == caller.id {
+                sessions[index].participants[place].declinesHosting = true
+            }
+            events.append(.sessionChanged(record.session))
+            return .done
+        case .append(let draft), .acceptMove(let draft, _):
             try requireControl(caller, sessionAt: index)
             return try append(draft, by: caller.id, sessionAt: index, at: position)
-        case .refuseMove(let move, let note):
+        case .refuseMove(let move, let note), .rejectMove(let move, let note, _):
             try refuse(move, note, by: caller.id, sessionAt: index)
             return .done
         case .addAttachment(let entry):

@@ -37,6 +37,9 @@ struct RoomDifference {
         for session in new.sessions {
             if let before = old.session(session.id), session.continues(before) {
                 append(session, from: before)
+                if new.level != old.level || session.hostDecliners != before.hostDecliners {
+                    events.append(.sessionChanged(session.id))
+                }
             } else {
                 if old.session(session.id) != nil {
                     events.append(.sessionEnded(session.id, .unobserved))

@@ -14,6 +14,7 @@
 //   journal, in order:         entry (see JournalEntry) · author 16 · node 32
 //   log                        nextIndex u64 · entries: index u64 · position · author 16 · draft
 //   playback                   (see MeshWire's PlaybackState+Coding.swift)
+//   from level 1:          bit 7 of lifetime adds declinesHosting u8 to each participant
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version
@@ -162,11 +163,17 @@ extension RoomState {
 }
 
 extension RoomSession {
+    /// Marks the encoding of a session that uses level 1; any other keeps the bytes of level 0.
+    private static let extendedFlag: UInt8 = 0x80
+
+    private var isExtended: Bool { !hostDecliners.isEmpty }
+
     func write(to writer: inout ByteWriter) {
+        let isExtended: Bool = isExtended
         writer.write(id)
         writer.write(initiator)
         writer.write(startedAt)
-        writer.write(lifetime.rawValue)
+        writer.write(lifetime.rawValue | (isExtended ? Self.extendedFlag : 0))
         writer.write(activity)
         writer.write(options)
         writer.write(leadMode.rawValue)
@@ -186,6 +193,7 @@ extension RoomSession {
             writer.write(participant.joinedAt)
             writer.write(flag: participant.isPresent)
             writer.write(participant.decidedMove)
+            if isExtended { writer.write(flag: participant.declinesHosting) }
         }
         writer.writeCount(values.count)
         for entry in values.entries {
@@ -206,7 +214,11 @@ extension RoomSession {
         let id: SessionID = try reader.read()
         let initiator = try reader.readProcess()
         let startedAt = try reader.readPosition()
-        let lifetime: SessionLifetime = try reader.readCase()
+        let flags: UInt8 = try reader.read()
+        let isExtended: Bool = flags & Self.extendedFlag != 0
+        guard let lifetime = SessionLifetime(rawValue: flags & ~Self.extendedFlag) else {
+            throw .invalid(at: reader.offset - 1)
+        }
         let activity = try reader.readActivity()
         let options = try reader.readOptions()
         let leadMode: LeadMode = try reader.readCase()
@@ -236,17 +248,22 @@ extension RoomSession {
         for _ in 0..<(try reader.readCount(limit: SessionLimits.kicked)) {
             kicked.append(try reader.read())
         }
-        try readParticipants(&reader)
+        try readParticipants(&reader, isExtended: isExtended)
         try readValues(&reader)
         try readJournal(&reader)
         log = try reader.readLog()
         playback = try reader.readPlayback()
         let isLeadKnown = self.lead.map { participant($0) != nil } ?? true
-        guard id != .zero, isLeadKnown else { throw .invalid(at: start) }
+        guard id != .zero, isLeadKnown, isExtended == self.isExtended else {
+            throw .invalid(at: start)
+        }
     }
 
     @_lifetime(reader: copy reader)
-    private mutating func readParticipants(_ reader: inout ByteReader) throws(WireError) {
+    private mutating func readParticipants(
+        _ reader: inout ByteReader,
+        isExtended: Bool
+    ) throws(WireError) {
         for _ in 0..<(try reader.readCount(limit: Limits.participants)) {
             let start = reader.offset
             let next = Participant(
@@ -255,7 +272,8 @@ extension RoomSession {
                 process: try reader.readProcess(),
                 joinedAt: try reader.readPosition(),
                 isPresent: try reader.readFlag(),
-                decidedMove: try reader.read()
+                decidedMove: try reader.read(),
+                declinesHosting: isExtended ? try reader.readFlag() : false
             )
             let isAscending = participants.last.map { $0.number < next.number } ?? true
             let isNew = participants.allSatisfy { $0.id != next.id && $0.process != next.process }

@@ -134,6 +134,12 @@ package struct RoomState: Sendable {
         events.append(.upgradeNeeded(type: type))
     }
 
+    mutating func raiseLevel(to next: FeatureLevel) {
+        guard next > level else { return }
+        level = next
+        for session in sessions { events.append(.sessionChanged(session.id)) }
+    }
+
     mutating func begin(at position: Position) {
         self.position = position
         events.begin(at: position)

@@ -68,7 +68,7 @@ final class Machine {
             try data?.write(to: transfers)
         }
         var configuration: NodeConfiguration = NodeConfiguration(name: name, places: places)
-        (configuration.releasesUnreadChannels, configuration.remembersOffers) = (true, true)
+        (configuration.servesClients, configuration.remembersOffers) = (true, true)
         let host: SimulatedHost = try await SimulatedHost(
             configuration,
             index: index,

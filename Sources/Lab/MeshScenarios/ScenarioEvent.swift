@@ -30,7 +30,7 @@ enum EngineScenarioEvent: String, ScenarioEvent {
     case participantBack, participantReturned, participantLeft, leadChanged, leadModeChanged
     case stateRequested, valueChanged, conflictFound, conflictSettled, logAppended
     case logRolledBack, moveRefused, attachmentAdded, attachmentRemoved, playbackChanged
-    case upgradeNeeded, logReplaced
+    case upgradeNeeded, logReplaced, sessionChanged
 
     init(_ event: RoomEvent) {
         switch event {
@@ -57,6 +57,7 @@ enum EngineScenarioEvent: String, ScenarioEvent {
         case .logAppended: self = .logAppended
         case .logRolledBack: self = .logRolledBack
         case .logReplaced: self = .logReplaced
+        case .sessionChanged: self = .sessionChanged
         case .moveRefused: self = .moveRefused
         case .attachmentAdded: self = .attachmentAdded
         case .attachmentRemoved: self = .attachmentRemoved

@@ -32,10 +32,13 @@ public struct Arbiter: Sendable {
 
     /// Registers how this program decides moves while it is the one to decide.
     ///
-    /// `body` is called for one move at a time, once for each, and only after this program's readers of
+    /// `body` is called for one move at a time, and only after this program's readers of
     /// ``SessionLog/changes()`` have taken every entry so far. So a program that applies entries as they
     /// come decides on what all the accepted moves made. A reader whose own task is waiting in
     /// ``propose(_:within:)`` is not waited for, and that task's move is decided first.
+    ///
+    /// If the log changes before the answer is committed, `body` is called for that move again. So it must not change the
+    /// program's state; do that when the entry is confirmed.
     ///
     /// - Parameter body: Answers a move; it replaces the one before, and `nil` ends that. Without one moves
     ///   wait for it.
@@ -120,6 +123,7 @@ public struct Arbiter: Sendable {
             readers.allSatisfy({ $0.isDrained(otherwise: retry) })
         else { return }
         own.isDeciding = true
+        let seen: LogMark = node.registry[session].logHead
         let move = Move(from: node.participant(proposal.sender), payload: proposal.payload)
         Task {
             let decision: MoveDecision = await run(decider, on: move)
@@ -132,7 +136,8 @@ public struct Arbiter: Sendable {
                         request,
                         session.id,
                         proposal.move,
-                        decision.command(for: proposal.move, number: request)
+                        decision.command(for: proposal.move, number: request),
+                        seen: seen
                     )
                 )
             )

@@ -49,7 +49,7 @@ enum UpCommand {
             places: places
         )
         NodeLog.attach(to: &configuration) { Terminal.log($0.printable) }
-        configuration.releasesUnreadChannels = true
+        configuration.servesClients = true
         configuration.remembersOffers = places.hasTransfers
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
         configuration.featureLevel = try invocation.number(

@@ -36,7 +36,12 @@ extension Engine {
     /// Acts on a change of the room, of the view or of the time.
     mutating func reviewLeases(now: Instant) {
         guard let status = leaseStatus else { return }
-        let review: LockClient.Review = leases.review(observer.seen, status, now: now)
+        let review: LockClient.Review = leases.review(
+            observer.seen,
+            status,
+            adding: hostingCorrections,
+            now: now
+        )
         for (request, event) in review.events { events.append(.lock(request, event)) }
         for correction in review.corrections {
             guard
@@ -55,6 +60,22 @@ extension Engine {
     mutating func forgetLeases() {
         for request in exchange(&leases, with: Leases()).locks.numbers {
             events.append(.lock(request, .ended(.lost)))
+        }
+    }
+
+    /// The commands that pass on a host's role which this node cannot fill.
+    private var hostingCorrections: [Correction] {
+        guard configuration.declinesHosting else { return [] }
+        return observer.seen.sessions.compactMap { session in
+            guard let own = session.participant(of: process), !own.declinesHosting else {
+                return nil
+            }
+            if observer.seen.level >= .one { return Correction(.declineHosting, in: session.id) }
+            // Level 0 knows only the lead. A participant that proposes moves can also decide them.
+            guard session.lead == own.id, let move = messaging.pendingMove(in: session.id) else {
+                return nil
+            }
+            return Correction(.giveLead(to: move.sender.id), in: session.id)
         }
     }
 

@@ -38,7 +38,12 @@ struct Leases: Sendable {
     }
 
     /// Returns the events for the application, and the commands to submit now.
-    mutating func review(_ room: RoomState, _ status: Status, now: Instant) -> LockClient.Review {
+    mutating func review(
+        _ room: RoomState,
+        _ status: Status,
+        adding others: [Correction],
+        now: Instant
+    ) -> LockClient.Review {
         renewal.enter(primaryView: status.primaryView)
         var review: LockClient.Review = locks.review(
             room.locks,
@@ -50,7 +55,7 @@ struct Leases: Sendable {
         let expired: [Correction] = expiry.review(room, now: now)
         let wanted: [Correction] =
             (status.isLeader ? expired : []) + review.corrections
-            + values.review(room, of: status.process)
+            + values.review(room, of: status.process) + others
         review.corrections = select(from: wanted, maySubmit: status.maySubmit, now: now)
         return review
     }

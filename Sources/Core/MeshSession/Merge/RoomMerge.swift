@@ -358,12 +358,13 @@ struct RoomMerge {
     private func outcome(of command: RoomCommand, in session: SessionID) -> MergeOutcome {
         switch command {
         case .setProfile, .join, .leave, .remove, .requestState, .acknowledgeConflict,
-            .removeAttachment, .removeAttachments, .refuseMove, .raiseLevel:
+            .removeAttachment, .removeAttachments, .refuseMove, .rejectMove, .raiseLevel,
+            .declineHosting:
             return .applied
         case .playback:
             // The winner's timelines stay; whoever plays something else says so again.
             return patch.started.contains { $0.id == session } ? .applied : .superseded
-        case .append:
+        case .append, .acceptMove:
             // Two sequences are not joined: whoever appended hears that the entry is rolled back.
             return patch.started.contains { $0.id == session } ? .applied : .superseded
         case .addAttachment(let entry):

@@ -25,7 +25,7 @@ extension RoomState {
         begin(at: position)
         guard upgradeNeeded == nil else { return }
         let losingLevel: FeatureLevel = FeatureLevel(prefixOf: bytes.raw)
-        level = max(level, losingLevel)
+        raiseLevel(to: losingLevel)
         let body: [UInt8] = Array(bytes.dropFirst(losingLevel.prefix.count))
         // Bytes that are no patch change nothing, alike everywhere.
         let patch: RoomPatch = (try? RoomPatch(decoding: body)) ?? RoomPatch()

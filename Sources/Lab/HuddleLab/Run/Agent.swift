@@ -64,7 +64,7 @@ actor Agent {
         places.cache = ""
         var configuration: NodeConfiguration = NodeConfiguration(name: plan.name, places: places)
         (configuration.isEphemeral, configuration.isDiscovering) = (!plan.isDurable, false)
-        configuration.releasesUnreadChannels = !plan.programs.isEmpty
+        configuration.servesClients = !plan.programs.isEmpty
         if plan.capturesPackets {
             configuration.capture = { [index = plan.index] in
                 let packet: PacketRecord = PacketRecord(

@@ -49,6 +49,9 @@ final class SimulatedClient {
 
     private func handle(_ event: Event, of engine: borrowing Engine) throws(Violation) {
         switch event {
+        case .messaging(.moveReady(let session)):
+            guard let proposal = engine.messaging.pendingMove(in: session) else { return }
+            decide(proposal, in: session, seen: engine.room?.session(session)?.log.head ?? .start)
         case .messaging(let event): try handle(event, from: engine.messaging)
         case .attachment(.finished(let request, let failure)):
             guard case .load(let content) = try calls.finish(request),
@@ -112,14 +115,13 @@ final class SimulatedClient {
         case .state(let request, let result):
             guard case .state(let participant) = try calls.finish(request) else { return }
             try participant.restore(try? result.get())
-        case .moveReady(let session):
-            if let proposal = messaging.pendingMove(in: session) { decide(proposal, in: session) }
         case .moveAnswered(let request, let result):
             guard case .move(let payload) = try calls.finish(request),
                 case .success(let record) = result, record.payload != payload
             else { return }
             throw Violation("a move is answered by its own log entry", "\(life) got \(record)")
-        case .accepted, .undelivered, .continued, .blocked, .notice, .missedMessages: break
+        case .accepted, .undelivered, .continued, .blocked, .notice, .missedMessages, .moveReady:
+            break
         }
     }
 
@@ -150,7 +152,7 @@ final class SimulatedClient {
         if draw.happens(0.5) { participant.requestState() }
     }
 
-    private func decide(_ proposal: Proposal, in session: SessionID) {
+    private func decide(_ proposal: Proposal, in session: SessionID, seen: LogMark) {
         let move: MoveID = proposal.move
         let command: RoomCommand =
             draw.happens(0.2)
@@ -158,6 +160,6 @@ final class SimulatedClient {
             : .append(
                 LogDraft(number: records.takeNumber(), answers: move, payload: proposal.payload)
             )
-        calls.start(nil) { .messaging(.decide($0, session, move, command)) }
+        calls.start(nil) { .messaging(.decide($0, session, move, command, seen: seen)) }
     }
 }

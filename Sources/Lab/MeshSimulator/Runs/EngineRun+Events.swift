@@ -173,7 +173,7 @@ extension EngineRun {
             .sessionStarted, .activityChanged, .optionsChanged, .participantAway,
             .participantBack, .leadModeChanged, .stateRequested,
             .conflictSettled, .attachmentAdded, .attachmentRemoved, .logAppended, .logRolledBack,
-            .logReplaced, .moveRefused, .playbackChanged:
+            .logReplaced, .sessionChanged, .moveRefused, .playbackChanged:
             break
         case .upgradeNeeded(let type):
             throw Violation(LevelSupport.invariant, "\(life) has applied the unknown type \(type)")
