@@ -49,6 +49,8 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let roomFile = Kind(code: "roomFile")
         /// The room needs a later version of Huddle.
         public static let upgradeNeeded: Kind = Kind(code: "upgradeNeeded")
+        /// A lock was lost while the program worked under it.
+        public static let lockLost: Kind = Kind(code: "lockLost")
         /// The system refused a call.
         public static let system = Kind(code: "system")
     }

@@ -81,6 +81,17 @@ package struct RoomState: Sendable {
         }
     }
 
+    /// Whether a session has removed a process's participant, or keeps the process out by a ban.
+    package func hasRemoved(
+        _ process: ProcessID,
+        as participant: ParticipantID?,
+        from id: SessionID
+    ) -> Bool {
+        guard let index = sessionIndex(id) else { return false }
+        if let participant { return sessions[index].kicked.contains(participant) }
+        return sessions[index].bans.contains(owner(of: process))
+    }
+
     /// The session that has this slot.
     package func session(inSlot slot: String) -> RoomSession? {
         slotIndex(slot).map { sessions[$0] }

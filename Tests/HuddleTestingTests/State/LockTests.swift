@@ -52,17 +52,21 @@ struct LockTests {
     func partition(policy: PartitionPolicy, holder: Int) async throws {
         let room = try await TestRoom(of: 3, policy: policy)
         let clock = room.simulation.clock
+        var ending: (token: UInt64, end: SimulationClock.Instant, isHeld: Bool)?
         let work = try await room.start(as: holder) {
-            try await $0.withLock("x") { lock in
+            try await $0.withLock("x") { @MainActor lock in
                 try? await clock.sleep(for: .seconds(50))
-                return (token: lock.token, end: clock.now, isHeld: lock.isHeld)
+                ending = (lock.token, clock.now, lock.isHeld)
             }
         }
         await room.advance(10)
         let cut = clock.now
         isolate(holder, in: room)
         let next = try await room.run(as: 1) { try await $0.lock("x") }
-        let (begin, former) = (clock.now, try await room.result(of: work))
+        let begin = clock.now
+        let error = await #expect(throws: HuddleError.self) { try await room.result(of: work) }
+        #expect(error?.kind == .lockLost)
+        let former = try #require(ending)
         #expect(!former.isHeld && former.token < next.token)
         #expect(
             former.end.duration(to: begin) >= .seconds(2) && cut.duration(to: begin) < .seconds(7)

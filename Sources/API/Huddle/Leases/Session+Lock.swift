@@ -3,6 +3,7 @@ import MeshMessaging
 import MeshNet
 import MeshSession
 import MeshWire
+import Synchronization
 
 extension Session {
     /// A lock that this program has been granted; it is released with its last reference at the latest.
@@ -18,6 +19,7 @@ extension Session {
 
         private let node: Node
         private let status: LockStatus
+        private let isReleasedInTime: Atomic<Bool> = Atomic(false)
 
         fileprivate init(token: UInt64, status: LockStatus, node: Node) {
             (self.token, self.status, self.node) = (token, status, node)
@@ -27,6 +29,8 @@ extension Session {
 
         /// Whether the lock is still held; it does not wait for the node's thread.
         public var isHeld: Bool { remaining > .zero }
+
+        fileprivate var wasLost: Bool { !isHeld && !isReleasedInTime.load(ordering: .acquiring) }
 
         /// How long the lock is certain to be held from now.
         package var remaining: Duration {
@@ -48,6 +52,7 @@ extension Session {
 
         /// Passes the lock on, and waits up to two seconds for the room to know, even if the task is cancelled.
         public func release() async {
+            if isHeld { isReleasedInTime.store(true, ordering: .releasing) }
             guard status.close() else { return giveUp() }
             _ = await node.perform(as: status.request, within: .seconds(2), cancellation: .ignored)
             {
@@ -89,6 +94,8 @@ extension Session {
     }
 
     /// Runs `body` while it holds a lock, and cancels it if the lock is lost.
+    ///
+    /// - Throws: What ``lock(_:timeout:)`` or `body` throws, or `lockLost` if `body` returns after the lock was lost.
     public func withLock<Value: Sendable>(
         _ name: String,
         timeout: Duration? = nil,
@@ -107,7 +114,14 @@ extension Session {
         }
         await held.release()
         await watcher.value
-        return try result.get()
+        let value: Value = try result.get()
+        guard held.wasLost else { return value }
+        var error = HuddleError(
+            .lockLost,
+            "the lock was lost before the work under it was finished"
+        )
+        error.mayTakeEffect = true
+        throw error
     }
 }
 
@@ -151,7 +165,7 @@ extension Node {
 
     fileprivate func error(for ending: LockEvent.Ending) -> HuddleError {
         switch ending {
-        case .released, .lost: isStopped ? .stopped : .membershipEnded
+        case .released, .lost: isStopped ? .stopped : isMember ? .notJoined : .membershipEnded
         case .full: HuddleError(.full(.locks, limit: SessionLimits.lockRequests))
         case .tooSlow: .unresponsive("the links to the other members are too slow to hold a lock")
         case .timedOut where stay.view?.isPrimary == true:

@@ -46,7 +46,7 @@ struct Leases: Sendable {
     ) -> LockClient.Review {
         renewal.enter(primaryView: status.primaryView)
         var review: LockClient.Review = locks.review(
-            room.locks,
+            room,
             of: status.process,
             lease: renewal,
             now: now

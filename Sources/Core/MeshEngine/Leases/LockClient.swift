@@ -25,6 +25,8 @@ struct LockClient: Sendable {
         let name: String
         let session: SessionID
         var phase: Phase
+        /// The participant that this process was in the session.
+        var participant: ParticipantID?
     }
 
     private var requests: [Request] = []
@@ -63,11 +65,12 @@ struct LockClient: Sendable {
 
     /// Compares the requests with the room's table.
     mutating func review(
-        _ table: LockTable,
+        _ room: RoomState,
         of process: ProcessID,
         lease: LeaseRenewal,
         now: Instant
     ) -> Review {
+        let table: LockTable = room.locks
         var queued: [LockRequest] = table.requests.filter { $0.process == process }
         var (review, remaining): (Review, [Request]) = (Review(), [])
         (needsLease, deadline) = (false, nil)
@@ -75,10 +78,14 @@ struct LockClient: Sendable {
             let place: Int? = queued.firstIndex { $0.number == request.number }
             let token: UInt64? = place.map { queued[$0].token }
             let isFull: Bool = table.requests.count >= SessionLimits.lockRequests
+            request.participant =
+                request.participant
+                ?? room.participants(of: request.session)?.first { $0.process == process }?.id
             let (next, event) = Self.step(
                 request.phase,
                 token: token,
                 isFull: isFull,
+                isRemoved: room.hasRemoved(process, as: request.participant, from: request.session),
                 lease: lease,
                 now: now
             )
@@ -105,11 +112,13 @@ struct LockClient: Sendable {
         _ phase: Phase,
         token: UInt64?,
         isFull: Bool,
+        isRemoved: Bool,
         lease: LeaseRenewal,
         now: Instant
     ) -> (next: Phase?, event: LockEvent?) {
         switch phase {
         case .waiting(let deadline):
+            if isRemoved { return (nil, .ended(.lost)) }
             if let token, token != 0, lease.allowsGrant(now: now) {
                 return (
                     .holding(token: token, until: lease.end), .held(token: token, until: lease.end)
@@ -122,7 +131,7 @@ struct LockClient: Sendable {
             guard let deadline, now >= deadline + allowance else { return (phase, nil) }
             return (nil, .ended(.timedOut))
         case .holding(let granted, let until):
-            guard now < until, token == granted else {
+            guard now < until, token == granted, !isRemoved else {
                 return (.lost(queuedUntil: now + LeaseTimes.margin), .ended(.lost))
             }
             guard lease.end > until else { return (phase, nil) }
