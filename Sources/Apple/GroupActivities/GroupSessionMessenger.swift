@@ -261,7 +261,7 @@ public final class GroupSessionMessenger: Sendable {
                             context
                         )
                     } catch {
-                        messenger.channel.countUndecodable()
+                        inner.rejectLast()
                         messenger.core.decodingFailures.send(
                             DecodingFailure(
                                 source: context.source,

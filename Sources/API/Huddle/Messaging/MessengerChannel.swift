@@ -48,8 +48,6 @@ package final class MessengerChannel: Sendable {
         queue.subscribe(topic: topic)
     }
 
-    package func countUndecodable() { queue.update { $0.countUndecodable() } }
-
     /// Passes on the sends that were waiting for the join.
     package func start() {
         state.withLock { state in

@@ -170,6 +170,8 @@ final class SharedReadQueue: @unchecked Sendable {
 
         func interrupt() { shared.interrupt() }
 
+        func reject(later: Int) { shared.update { $0.reject(for: reader, later: later) } }
+
         func endIteration() { shared.update { $0.consume(reader) } }
     }
 }

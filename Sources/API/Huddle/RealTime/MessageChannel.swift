@@ -48,14 +48,10 @@ public struct MessageChannel<Payload: Codable & Sendable>: Sendable {
     /// Returns a new reader, which can be iterated or drained once per frame.
     ///
     /// It skips messages that do not decode, and counts them in ``MessageStatistics/undecodable``.
+    /// They are not confirmed as processed, unless another reader takes them.
     public func messages() async -> MailboxSequence<TypedMessage<Payload>> {
-        let channel: Channel = Channel(name, lane: mode.lane)
-        let (queue, reader): (SharedReadQueue, MailboxSequence<Message>) = await session.node
-            .withHub(of: session.key) { hub, _ in
-                let queue: SharedReadQueue = hub.queue(channel)
-                return (queue, queue.subscribe())
-            }
-        return MailboxSequence(source: DecodingSource<Payload>(reader.source, of: queue))
+        let reader: MailboxSequence<Message> = await session.messages(on: name, mode: mode)
+        return MailboxSequence(source: DecodingSource<Payload>(reader.source))
     }
 
     private func encode(_ value: Payload) throws(MessengerError) -> [UInt8] {
@@ -91,31 +87,33 @@ extension Session {
 /// Decodes a reader's messages on the thread that takes them.
 private final class DecodingSource<Payload: Decodable & Sendable>: ElementSource {
     private let source: any ElementSource<Message>
-    private let queue: SharedReadQueue
 
-    init(_ source: any ElementSource<Message>, of queue: SharedReadQueue) {
+    init(_ source: any ElementSource<Message>) {
         self.source = source
-        self.queue = queue
     }
 
     func pop() -> TypedMessage<Payload>? {
         while let message = source.pop() {
-            if let decoded = decode(message) { return decoded }
+            if let decoded = decode(message, later: 0) { return decoded }
         }
         return nil
     }
 
-    func popRest() -> [TypedMessage<Payload>] { source.popRest().compactMap(decode) }
+    func popRest() -> [TypedMessage<Payload>] {
+        let messages: [Message] = source.popRest()
+        return messages.indices.compactMap { decode(messages[$0], later: messages.count - 1 - $0) }
+    }
+
     func suspend(_ continuation: Wakeup) { source.suspend(continuation) }
     func interrupt() { source.interrupt() }
     func endIteration() { source.endIteration() }
 
-    private func decode(_ message: Message) -> TypedMessage<Payload>? {
+    private func decode(_ message: Message, later: Int) -> TypedMessage<Payload>? {
         // The decoder's memory grows with its input, which a peer chooses.
         guard message.payload.count <= MessageLimits.payloadBytes,
             let value = try? MessageDecoder().decode(Payload.self, from: message.payload)
         else {
-            queue.update { $0.countUndecodable() }
+            source.reject(later: later)
             return nil
         }
         return TypedMessage(value: value, sender: message.sender)

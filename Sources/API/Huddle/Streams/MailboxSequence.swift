@@ -18,6 +18,14 @@ protocol ElementSource<Element>: Suspending {
     func popRest() -> [Element]
     /// Counts the elements already returned as consumed.
     func endIteration()
+    /// Counts a returned element as undecodable; `later` others have been returned since.
+    func reject(later: Int)
+}
+
+extension ElementSource {
+    /// Only the senders of messages wait for an outcome.
+    @usableFromInline
+    func reject(later: Int) {}
 }
 
 /// An asynchronous sequence of messages or events, for one consumer.
@@ -68,6 +76,9 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
             } while await iteration.waiter.wait()
             return nil
         }
+
+        /// Counts the last message as undecodable, so that it is not confirmed as processed.
+        package func rejectLast() { iteration.source.reject(later: 0) }
 
         /// Returns at least one element, or `nil` at the end or when the task is cancelled.
         public mutating func nextBatch(

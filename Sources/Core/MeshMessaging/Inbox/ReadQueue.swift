@@ -188,7 +188,9 @@ package final class ReadQueue {
         reader.topic.trim(into: &report)
     }
 
-    package func countUndecodable() {
+    /// Records that a reader cannot decode a message, after which it has taken `later` others.
+    package func reject(for reader: Reader, later: Int) {
+        reader.topic.reject(for: reader, later: later)
         report.drops.undecodable += 1
         needsTimer = true
     }

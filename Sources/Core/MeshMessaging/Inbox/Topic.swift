@@ -28,6 +28,9 @@ final class Topic {
     /// The messages that a withdrawn reader took and did not finish, and that no other reader gets.
     private var skipped: [Range<Int>] = []
 
+    /// How many readers could not decode the message at a position, if its sender wants a receipt.
+    private var rejections: [Int: Int] = [:]
+
     init(_ id: UInt64) { self.id = id }
 
     /// The position before which all readers have finished.
@@ -69,6 +72,32 @@ final class Topic {
         trim(into: &report)
         guard readers.isEmpty else { return }
         remove(isRead: false, into: &report) { $0.envelope.flags.contains(.needsReader) }
+    }
+
+    /// Records that a reader cannot decode a message, after which it has taken `later` others.
+    ///
+    /// The message counts as unread once all its readers have rejected it.
+    func reject(for reader: ReadQueue.Reader, later: Int) {
+        var remaining: Int = later
+        let taken: Int = entries.partition { entries[$0].start >= reader.position }
+        for index in (0..<taken).reversed() {
+            let position: Int = min(entries[index].end, reader.position) - 1 - remaining
+            guard position >= entries[index].start else {
+                remaining = entries[index].start - 1 - position
+                continue
+            }
+            guard entries[index].batch.envelope.flags.contains(.receipt) else { return }
+            // order: only filtered
+            if rejections.count >= 2 * (end - entries[0].start) {
+                rejections = rejections.filter { $0.key >= entries[0].start }
+            }
+            rejections[position, default: 0] += 1
+            let readerCount: Int = readers.elements.count { $0.start <= position }
+            if rejections[position, default: 0] >= readerCount {
+                skipped.append(position..<position + 1)
+            }
+            return
+        }
     }
 
     func hasMessages(for reader: ReadQueue.Reader) -> Bool {
