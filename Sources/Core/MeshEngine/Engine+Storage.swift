@@ -53,9 +53,10 @@ extension Engine {
             return false
         }
         switch command {
-        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit:
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .appendCommands:
             return session.lifetime == .stored
                 || session.participants.contains(where: \.process.isDurable)
+        case .append, .acceptMove: return session.lifetime == .stored && observer.seen.level >= .one
         default: return false
         }
     }

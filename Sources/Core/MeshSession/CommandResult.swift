@@ -111,6 +111,8 @@ package enum RoomResource: UInt8, CaseIterable, Sendable {
     case suspensions = 9
     /// Holders and waiters of locks.
     case locks = 10
+    /// Bytes of the commands after a state machine's snapshot.
+    case log = 11
 }
 
 extension CommandResult {

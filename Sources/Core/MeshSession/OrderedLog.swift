@@ -1,226 +1,181 @@
-package import MeshWire
+import MeshWire
 
-/// What participants put into one sequence, the same for all (`40-groupactivities.md` §9.4).
+/// A session's sequence of entries, which is the same for all participants.
 ///
-/// Of the whole sequence the newest entries are kept, within a bound in number and in bytes, so that the
-/// state stays small and a newcomer still sees what was last.
+/// It keeps a window of the newest entries. The log of a state machine also keeps all that follow its snapshot.
 package struct OrderedLog: Hashable, Sendable {
-    /// The newest entries, oldest first, with ascending indices and no gap.
+    /// What an entry costs beside its content, in bytes.
+    package static let overheadBytes: Int = 96
+
+    /// The kept entries, oldest first, with ascending indices and no gap.
     package private(set) var entries: ChunkedQueue<LogRecord> = ChunkedQueue()
     /// The index of the entry that comes next; the first one has 0.
     package private(set) var nextIndex: UInt64 = 0
-    /// What the kept entries cost, in bytes.
-    package private(set) var byteCount = 0
+    package private(set) var machine: LogMachine?
+    /// The cost of the entries after the state machine's snapshot.
+    package private(set) var backlogBytes: Int = 0
+    private var entryBytes: Int = 0
 
-    package var isUnused: Bool { nextIndex == 0 }
+    init() {}
 
-    /// What an entry costs beside its content, in bytes.
-    static let overheadBytes = 96
+    /// What the log takes of the room's state.
+    package var byteCount: Int { entryBytes + (machine?.snapshot.bytes.count ?? 0) }
 
-    mutating func append(_ record: LogRecord, keeping limit: Int = SessionLimits.logEntries) {
-        nextIndex = record.index + 1
-        entries.append(record)
-        byteCount += Self.cost(record.payload)
-        trim(keeping: limit)
-    }
+    package var isUnused: Bool { nextIndex == 0 && machine == nil }
 
-    private mutating func trim(keeping limit: Int) {
-        while entries.count > limit || byteCount > SessionLimits.logBytes {
-            byteCount -= Self.cost(entries.removeFirst().payload)
-        }
-    }
-
-    /// The same as a snapshot does; `false` if it cannot be.
-    mutating func append(_ record: LogRecord, of nextIndex: UInt64) -> Bool {
-        let isNext = entries.isEmpty || record.index == self.nextIndex
-        guard isNext, record.index < nextIndex,
-            byteCount + Self.cost(record.payload) <= SessionLimits.logBytes
-        else { return false }
-        append(record)
-        return true
-    }
-
-    /// The log of which nothing is kept.
-    static func empty(nextIndex: UInt64) -> OrderedLog {
-        var log = OrderedLog()
-        log.nextIndex = nextIndex
-        return log
-    }
+    package static func cost(_ payload: [UInt8]) -> Int { payload.count + overheadBytes }
 
     /// The kept entry at an index.
     package func entry(at index: UInt64) -> LogRecord? {
-        guard let first = entries.first, index >= first.index, index < nextIndex else { return nil }
-        return entries[Int(index - first.index)]
+        index >= firstIndex && index < nextIndex ? entries[Int(index - firstIndex)] : nil
     }
 
-    static func cost(_ payload: [UInt8]) -> Int { payload.count + overheadBytes }
-}
-
-/// One entry of a session's sequence.
-package struct LogRecord: Hashable, Sendable {
-    /// Its place in the sequence, from 0.
-    package let index: UInt64
-    /// The entry of the room's log that put it there.
-    package let position: Position
-    /// The participant that appended it; it may be gone.
-    package let author: ParticipantID
-    /// What it was appended as.
-    package let draft: LogDraft
-
-    /// The application's bytes.
-    package var payload: [UInt8] { draft.payload }
-}
-
-/// An entry that is to be appended.
-package struct LogDraft: Hashable, Sendable {
-    /// Tells it from others of its author, who draws the number.
-    package var number: UInt64
-    /// The move that it answers; only the arbiter may.
-    package var answers: MoveID?
-    /// The application's bytes, at most 16 KiB.
-    package var payload: [UInt8]
-
-    package init(number: UInt64, answers: MoveID? = nil, payload: [UInt8]) {
-        self.number = number
-        self.answers = answers
-        self.payload = payload
-    }
-}
-
-/// What a participant asks the arbiter to decide.
-package struct MoveID: Hashable, Sendable {
-    /// Who asks.
-    package var participant: ParticipantID
-    /// Ascending among the moves of a participant, from 1.
-    package var number: UInt64
-
-    package init(participant: ParticipantID, number: UInt64) {
-        self.participant = participant
-        self.number = number
-    }
-}
-
-extension RoomSession {
-    /// The participant that decides moves: the lead, or while that is away the present one that joined
-    /// first; `nil` in a session without a lead. Those that decline the role come last.
-    package var arbiter: ParticipantID? {
-        guard let lead else { return nil }
-        let holder: Participant? = participant(lead).flatMap { $0.isPresent ? $0 : nil }
-        if holder?.declinesHosting == false { return lead }
-        return participants.first { $0.isPresent && !$0.declinesHosting }?.id ?? holder?.id
-            ?? successor
+    mutating func append(_ record: LogRecord, keeping limit: Int = SessionLimits.logEntries) {
+        store(record)
+        trim(keeping: limit)
     }
 
-    /// Whether the move was answered, or one of the same participant after it.
-    package func isDecided(_ move: MoveID) -> Bool {
-        participant(move.participant).map { move.number <= $0.decidedMove } ?? false
+    private mutating func store(_ record: LogRecord) {
+        assert((record.stamp == nil) == (machine == nil))
+        nextIndex = record.index + 1
+        entries.append(record)
+        entryBytes += Self.cost(record.payload)
+        if let machine, record.index >= machine.snapshot.mark.count {
+            backlogBytes += Self.cost(record.payload)
+        }
     }
-}
 
-extension RoomState {
-    mutating func append(
-        _ draft: LogDraft,
-        by author: ParticipantID,
-        sessionAt index: Int,
+    private mutating func trim(keeping limit: Int) {
+        // The snapshot's last entry stays too, to show that the log continues it.
+        let covered: UInt64 = machine?.snapshot.mark.count ?? .max
+        while entries.count > limit || entryBytes > SessionLimits.logBytes, firstIndex + 1 < covered
+        {
+            entryBytes -= Self.cost(entries.removeFirst().payload)
+        }
+    }
+
+    // MARK: State machines
+
+    /// Replaces the snapshot that was saved at `previous`; with zero, it gives an unused log its state machine.
+    mutating func save(
+        _ snapshot: MachineSnapshot,
+        replacing previous: Position,
+        keeping limit: Int,
         at position: Position
-    ) throws(CommandRefusal) -> CommandResult {
-        let before = sessions[index].log
+    ) throws(CommandRefusal) {
+        guard machine != nil || isUnused else { throw .wrongKind }
+        guard previous == machine?.savedAt ?? .zero,
+            snapshot.mark.count >= machine?.snapshot.mark.count ?? 0,
+            let backlog = entries(after: snapshot.mark)
+        else { throw .stale }
+        machine?.save(snapshot, at: position)
+        machine = machine ?? LogMachine(snapshot, at: position)
+        backlogBytes = backlog.reduce(0) { $0 + Self.cost($1.payload) }
+        trim(keeping: limit)
+    }
+
+    /// Appends a writer's next commands and returns their entries, or none if the batch is a retry.
+    mutating func append(
+        _ batch: CommandBatch,
+        by author: ParticipantID,
+        at position: Position
+    ) throws(CommandRefusal) -> [LogRecord] {
+        guard let count = machine?.writers[batch.writer] else { throw .wrongKind }
+        guard batch.last > count else { return [] }
+        guard batch.previous == count else { throw .stale }
+        guard backlogBytes < MachineLimits.backlogBytes else {
+            throw .full(.log, limit: MachineLimits.backlogBytes)
+        }
+        machine?.writers.advance(batch.writer, to: batch.last, at: position)
+        machine?.writers.evictExcess()
+        let stamp = CommandStamp(writer: batch.writer, kind: .original)
+        return zip(count + 1...batch.last, batch.payloads).map {
+            append(LogDraft(number: $0, payload: $1), stamp, by: author, at: position)
+        }
+    }
+
+    /// Appends the commands of a side that lost a merge, and counts those that are missing or do not fit in `space`.
+    mutating func replay(
+        _ records: [LogRecord],
+        of losers: WriterTable,
+        space: Int,
+        at position: Position
+    ) -> [LogRecord] {
+        guard var writers = machine?.writers else { return [] }
+        let backlogLimit: Int = min(MachineLimits.mergedBacklogBytes, backlogBytes + space)
+        var appended: [LogRecord] = []
+        var lost: UInt128 = 0
+        for record in records {
+            guard let writer = record.stamp?.writer,
+                backlogBytes + Self.cost(record.payload) <= backlogLimit
+            else { break }
+            let isNew: Bool = record.draft.number > writers[writer]
+            if isNew {
+                lost += UInt128(record.draft.number - writers[writer] - 1)
+                writers.advance(writer, to: record.draft.number, at: position)
+            }
+            let stamp = CommandStamp(writer: writer, kind: isNew ? .replayed : .duplicate)
+            appended.append(append(record.draft, stamp, by: record.author, at: position))
+        }
+        for entry in losers.entries where entry.count > writers[entry.writer] {
+            lost += UInt128(entry.count - writers[entry.writer])
+            writers.advance(entry.writer, to: entry.count, at: position)
+        }
+        // Any earlier, a duplicate of an evicted writer would look new.
+        writers.evictExcess()
+        machine?.writers = writers
+        if lost > 0 { machine?.noteLoss(of: UInt32(clamping: lost), at: position) }
+        return appended
+    }
+
+    private mutating func append(
+        _ draft: LogDraft,
+        _ stamp: CommandStamp,
+        by author: ParticipantID,
+        at position: Position
+    ) -> LogRecord {
         let record = LogRecord(
-            index: before.nextIndex,
+            index: nextIndex,
             position: position,
             author: author,
-            draft: draft
+            draft: draft,
+            stamp: stamp
         )
-        guard record.index < UInt64.max else { throw .outOfRange }
-        var after = before
-        after.append(record, keeping: Int(retention.logEntries))
-        try requireRoom(forBytes: after.byteCount - before.byteCount)
-        if let move = draft.answers { try decide(move, by: author, sessionAt: index) }
-        sessions[index].log = after
-        events.append(.logAppended(sessions[index].id, record))
-        return .appended(index: record.index, version: position)
+        append(record)
+        return record
     }
 
-    mutating func refuse(
-        _ move: MoveID,
-        _ note: String,
-        by author: ParticipantID,
-        sessionAt index: Int
-    ) throws(CommandRefusal) {
-        try decide(move, by: author, sessionAt: index)
-        events.append(.moveRefused(sessions[index].id, move, note: note))
-    }
+    // MARK: Encoding
 
-    /// Notes that a move is answered; of two answers to one the first counts.
-    private mutating func decide(
-        _ move: MoveID,
-        by author: ParticipantID,
-        sessionAt index: Int
-    ) throws(CommandRefusal) {
-        let session = sessions[index]
-        guard session.leadMode != .none else { throw .noLead }
-        guard session.arbiter == author else { throw .notLead(holder: session.arbiter) }
-        let place = session.participants.firstIndex { $0.id == move.participant }
-        guard let place else { throw .noSuchParticipant(move.participant) }
-        guard !session.isDecided(move) else { throw .moveDecided }
-        sessions[index].participants[place].decidedMove = move.number
-    }
-}
-
-extension ByteWriter {
-    mutating func write(_ move: MoveID) {
-        write(move.participant)
-        write(move.number)
-    }
-
-    mutating func write(_ draft: LogDraft) {
-        write(draft.number)
-        write(flag: draft.answers != nil)
-        if let move = draft.answers { write(move) }
-        writeBlob(draft.payload)
-    }
-
-    mutating func write(_ log: OrderedLog) {
-        write(log.nextIndex)
-        writeCount(log.entries.count)
-        for record in log.entries {
-            write(record.index)
-            write(record.position)
-            write(record.author)
-            write(record.draft)
+    @_lifetime(reader: copy reader)
+    init(reading reader: inout ByteReader, hasMachine: Bool) throws(WireError) {
+        let start: Int = reader.offset
+        if hasMachine { machine = try LogMachine(reading: &reader) }
+        let end: UInt64 = try reader.read()
+        let count: Int = try reader.readCount(
+            limit: hasMachine ? MachineLimits.logEntries : SessionLimits.logEntries
+        )
+        guard count <= end else { throw .invalid(at: start) }
+        nextIndex = end - UInt64(count)
+        for _ in 0..<count {
+            let record: LogRecord = try reader.readRecord(isStamped: hasMachine)
+            guard record.index == nextIndex else { throw .invalid(at: start) }
+            store(record)
+        }
+        guard entryBytes <= (hasMachine ? MachineLimits.logBytes : SessionLimits.logBytes) else {
+            throw .invalid(at: start)
+        }
+        guard let machine else { return }
+        // No log reaches the upper half of the indices, so appending cannot overflow.
+        guard end <= Int64.max, entries(after: machine.snapshot.mark) != nil else {
+            throw .invalid(at: start)
         }
     }
-}
 
-extension ByteReader {
-    @_lifetime(self: copy self)
-    mutating func readMove() throws(WireError) -> MoveID {
-        MoveID(participant: try read(), number: try read())
-    }
-
-    @_lifetime(self: copy self)
-    mutating func readDraft(limit: Int) throws(WireError) -> LogDraft {
-        let number: UInt64 = try read()
-        let answers = try readFlag() ? try readMove() : nil
-        return LogDraft(number: number, answers: answers, payload: try readBlob(limit: limit))
-    }
-
-    @_lifetime(self: copy self)
-    mutating func readLog() throws(WireError) -> OrderedLog {
-        let start = offset
-        let nextIndex: UInt64 = try read()
-        var log = OrderedLog.empty(nextIndex: nextIndex)
-        for _ in 0..<(try readCount(limit: SessionLimits.logEntries)) {
-            let start = offset
-            let record = LogRecord(
-                index: try read(),
-                position: try readPosition(),
-                author: try read(),
-                draft: try readDraft(limit: Limits.valueBytes)
-            )
-            guard log.append(record, of: nextIndex) else { throw .invalid(at: start) }
-        }
-        guard log.nextIndex == nextIndex else { throw .invalid(at: start) }
-        return log
+    func encode(into writer: inout ByteWriter) {
+        machine?.encode(into: &writer)
+        writer.write(nextIndex)
+        writer.writeCount(entries.count)
+        for record in entries { writer.write(record) }
     }
 }

@@ -36,6 +36,8 @@
 //   0x40 acknowledgeConflict   subject u8 · text key
 //   0x101 acceptMove, 0x102 rejectMove   as append and refuseMove · mark · allowsAppends u8
 //   0x103 declineHosting   empty
+//   0x104 appendCommands   writer u64 · previous u64 · n · n × blob, n ≤ 64
+//   0x105 saveSnapshot     text name · version u32 · mark · blob · replacing position 24
 //   mark                count u64 · position 24
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
 
@@ -58,7 +60,8 @@ extension RoomCommand {
     package init(type number: UInt16, payload: [UInt8]) throws(RoomCommandError) {
         guard let type = CommandType(rawValue: number) else { throw .unknownType(number) }
         do throws(WireError) {
-            guard payload.count <= (type == .edit ? Limits.editBytes : Limits.commandBytes) else {
+            let isLarge: Bool = type == .edit || type == .saveSnapshot
+            guard payload.count <= (isLarge ? Limits.editBytes : Limits.commandBytes) else {
                 throw .overLimit(UInt64(payload.count), at: 0)
             }
             self = try Self.read(type, payload)
@@ -97,6 +100,11 @@ extension RoomCommand {
         case .removeEphemeral(let owner, let key):
             writer.write(owner)
             writer.writeString(key)
+        case .appendCommands(let batch):
+            batch.encode(into: &writer)
+        case .saveSnapshot(let snapshot, let previous):
+            snapshot.encode(into: &writer)
+            writer.write(previous)
         case .acceptMove(let draft, let basis):
             writer.write(draft)
             basis.encode(into: &writer)
@@ -265,6 +273,13 @@ extension RoomCommand {
             command = .append(try reader.readDraft(limit: most))
         case .refuseMove:
             command = .refuseMove(try reader.readMove(), note: try reader.readString(limit: most))
+        case .appendCommands:
+            command = .appendCommands(try CommandBatch(reading: &reader))
+        case .saveSnapshot:
+            command = .saveSnapshot(
+                try MachineSnapshot(reading: &reader),
+                replacing: try reader.readPosition()
+            )
         case .acceptMove:
             command = .acceptMove(
                 try reader.readDraft(limit: most),

@@ -87,6 +87,10 @@ package enum RoomCommand: Hashable, Sendable {
     case rejectMove(MoveID, note: String, DecisionBasis)
     /// 0x103: the origin's participant is the host only while no other can be.
     case declineHosting
+    /// 0x104: appends commands for the session's state machine.
+    case appendCommands(CommandBatch)
+    /// 0x105: replaces the snapshot that an entry saved, or with zero starts the session's state machine.
+    case saveSnapshot(MachineSnapshot, replacing: Position)
 }
 
 extension RoomCommand {
@@ -136,6 +140,8 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case acceptMove = 0x101
     case rejectMove = 0x102
     case declineHosting = 0x103
+    case appendCommands = 0x104
+    case saveSnapshot = 0x105
 }
 
 extension CommandType {
@@ -333,6 +339,8 @@ extension RoomCommand {
         case .acceptMove: .acceptMove
         case .rejectMove: .rejectMove
         case .declineHosting: .declineHosting
+        case .appendCommands: .appendCommands
+        case .saveSnapshot: .saveSnapshot
         }
     }
 
@@ -381,6 +389,10 @@ extension RoomCommand {
             try Self.require(draft.payload.count, atMost: Limits.valueBytes)
         case .refuseMove(_, let note), .rejectMove(_, let note, _):
             try Self.require(note.utf8.count, atMost: SessionLimits.noteBytes)
+        case .appendCommands(let batch):
+            guard batch.last > batch.previous else { throw .invalid }
+        case .saveSnapshot(let snapshot, _):
+            try snapshot.validate()
         case .addAttachment(let entry):
             try entry.validate()
         case .addAttachments(let entries):

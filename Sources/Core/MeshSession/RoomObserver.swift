@@ -85,6 +85,7 @@ extension RoomEvent {
         switch self {
         case .valueChanged(_, let key, let value, _):
             key.utf8.count + (value?.content.byteCount ?? 0)
+        case .logAppended(_, let record) where record.stamp != nil: record.payload.count
         case .activityChanged(_, let activity): activity.byteCount
         case .sessionStarted(let session): session.byteCount
         case .attachmentAdded(_, let record): record.entry.byteCount

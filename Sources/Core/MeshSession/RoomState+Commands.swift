@@ -118,6 +118,14 @@ extension RoomState {
         case .append(let draft) where draft.answers != nil && level >= .one:
             // It was decided before the level rose, and does not say on what.
             throw .stale
+        case .appendCommands(let batch):
+            try requireControl(caller, sessionAt: index)
+            try append(batch, by: caller.id, sessionAt: index, at: position)
+            return .done
+        case .saveSnapshot(let snapshot, let previous):
+            try requireControl(caller, sessionAt: index)
+            try save(snapshot, replacing: previous, sessionAt: index, at: position)
+            return .done
         case .declineHosting:
             for place in sessions[index].participants.indices
             where sessions[index].participants[place].id == caller.id {

@@ -37,7 +37,9 @@ struct RoomDifference {
         for session in new.sessions {
             if let before = old.session(session.id), session.continues(before) {
                 append(session, from: before)
-                if new.level != old.level || session.hostDecliners != before.hostDecliners {
+                if new.level != old.level || session.hostDecliners != before.hostDecliners
+                    || session.log.machine != before.log.machine
+                {
                     events.append(.sessionChanged(session.id))
                 }
             } else {

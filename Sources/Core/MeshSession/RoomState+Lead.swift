@@ -84,6 +84,7 @@ extension RoomState {
         {
             sessions[index].lifetime = .stored
         }
+        storeMachine(sessionAt: index)
         let session = sessions[index]
         events.append(.participantLeft(session.id, participant, reason))
         let isOrphan =

@@ -14,7 +14,8 @@
 //   journal, in order:         entry (see JournalEntry) · author 16 · node 32
 //   log                        nextIndex u64 · entries: index u64 · position · author 16 · draft
 //   playback                   (see MeshWire's PlaybackState+Coding.swift)
-//   from level 1:          bit 7 of lifetime adds declinesHosting u8 to each participant
+//   from level 1:          bit 7 of lifetime adds declinesHosting u8 to each participant,
+//                          and hasMachine u8 before the log (see OrderedLog)
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version
@@ -166,7 +167,7 @@ extension RoomSession {
     /// Marks the encoding of a session that uses level 1; any other keeps the bytes of level 0.
     private static let extendedFlag: UInt8 = 0x80
 
-    private var isExtended: Bool { !hostDecliners.isEmpty }
+    private var isExtended: Bool { log.machine != nil || !hostDecliners.isEmpty }
 
     func write(to writer: inout ByteWriter) {
         let isExtended: Bool = isExtended
@@ -204,7 +205,8 @@ extension RoomSession {
         }
         writer.writeCount(journal.count)
         for record in journal { writer.write(record) }
-        writer.write(log)
+        if isExtended { writer.write(flag: log.machine != nil) }
+        log.encode(into: &writer)
         writer.write(playback)
     }
 
@@ -251,7 +253,8 @@ extension RoomSession {
         try readParticipants(&reader, isExtended: isExtended)
         try readValues(&reader)
         try readJournal(&reader)
-        log = try reader.readLog()
+        let hasMachine: Bool = isExtended ? try reader.readFlag() : false
+        log = try OrderedLog(reading: &reader, hasMachine: hasMachine)
         playback = try reader.readPlayback()
         let isLeadKnown = self.lead.map { participant($0) != nil } ?? true
         guard id != .zero, isLeadKnown, isExtended == self.isExtended else {

@@ -41,6 +41,13 @@ public struct SessionLog: Sendable {
         guard !node.isStopped, !Task.isCancelled else { throw node.abandoned }
         let hub: SessionHub = node.registry[session]
         guard let local = hub.participation.local else { throw .notJoined }
+        guard node.state(of: session)?.log.machine == nil else {
+            throw HuddleError(
+                .refused,
+                "the session's log belongs to its state machine",
+                hint: "use another session"
+            )
+        }
         let id = LogEntry.ID(author: local.participantID, number: node.takeRequest())
         let command: RoomCommand = .append(LogDraft(number: id.number, payload: payload))
         do { try command.validate() } catch { throw HuddleError(error) }
@@ -127,7 +134,11 @@ extension Session {
 
 extension LogEntry {
     init(_ record: LogRecord) {
-        id = ID(author: record.author, number: record.draft.number)
+        // A state machine's entries are never pending, and its writers' numbers repeat.
+        id = ID(
+            author: record.author,
+            number: record.stamp == nil ? record.draft.number : record.index
+        )
         index = record.index
         payload = record.payload
         mover = record.draft.answers?.participant

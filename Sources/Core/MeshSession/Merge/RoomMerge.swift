@@ -165,6 +165,7 @@ struct RoomMerge {
         var changes = RoomPatch.Session(id: mine.id)
         changes.values = values.merge(session, into: mine, from: nil, conflicts: &patch.conflicts)
         mergeJournal(of: session, into: mine, nil, &changes)
+        replayCommands(of: session, into: mine)
         folded.append(session.id)
         if !changes.isEmpty { patch.sessions.append(changes) }
     }
@@ -203,6 +204,7 @@ struct RoomMerge {
             conflicts: &patch.conflicts
         )
         mergeJournal(of: session, into: mine, before, &changes)
+        replayCommands(of: session, into: mine)
         if session.activity != mine.activity, base == nil || session.activity != before?.activity {
             patch.conflicts.append(
                 Conflict(
@@ -216,6 +218,12 @@ struct RoomMerge {
             )
         }
         if !changes.isEmpty { patch.sessions.append(changes) }
+    }
+
+    private mutating func replayCommands(of session: RoomSession, into mine: RoomSession) {
+        guard let log = LogReplay(of: session.log, into: mine.log, history: revisions.history)
+        else { return }
+        patch.replays.append(.init(session: mine.id, log: log))
     }
 
     private func mergeParticipants(
@@ -359,12 +367,15 @@ struct RoomMerge {
         switch command {
         case .setProfile, .join, .leave, .remove, .requestState, .acknowledgeConflict,
             .removeAttachment, .removeAttachments, .refuseMove, .rejectMove, .raiseLevel,
-            .declineHosting:
+            .declineHosting, .saveSnapshot:
             return .applied
         case .playback:
             // The winner's timelines stay; whoever plays something else says so again.
             return patch.started.contains { $0.id == session } ? .applied : .superseded
-        case .append, .acceptMove:
+        case .appendCommands where folded.contains(session) || ours.session(session) != nil:
+            // The state machine reports what then becomes of each.
+            return .joined
+        case .append, .acceptMove, .appendCommands:
             // Two sequences are not joined: whoever appended hears that the entry is rolled back.
             return patch.started.contains { $0.id == session } ? .applied : .superseded
         case .addAttachment(let entry):

@@ -15,6 +15,7 @@ import MeshWire
 ///              removed: attachment 16 …   added: record as in a snapshot …
 /// conflicts: as in a snapshot …        settled: session 16 · subject u8 · text key …
 /// unlisted u32
+/// replays, from level 1 and unless there are none:  session 16 · replay (see LogReplay) …
 /// ```
 struct RoomPatch: Hashable, Sendable {
     struct Profile: Hashable, Sendable {
@@ -62,6 +63,11 @@ struct RoomPatch: Hashable, Sendable {
         var key: String
     }
 
+    struct Replay: Hashable, Sendable {
+        let session: SessionID
+        let log: LogReplay
+    }
+
     var profiles: [Profile] = []
     var ended: [SessionID] = []
     var started: [RoomSession] = []
@@ -69,11 +75,12 @@ struct RoomPatch: Hashable, Sendable {
     var conflicts: [Conflict] = []
     var settled: [Settled] = []
     var unlisted: UInt32 = 0
+    var replays: [Replay] = []
 
     var isEmpty: Bool {
         profiles.isEmpty && ended.isEmpty && started.isEmpty && sessions.isEmpty
             && conflicts.isEmpty
-            && settled.isEmpty && unlisted == 0
+            && settled.isEmpty && unlisted == 0 && replays.isEmpty
     }
 }
 
@@ -102,6 +109,11 @@ extension RoomPatch {
             writer.writeString(item.key)
         }
         writer.write(unlisted)
+        if !replays.isEmpty { writer.writeCount(replays.count) }
+        for replay in replays {
+            writer.write(replay.session)
+            replay.log.encode(into: &writer)
+        }
         return writer.bytes
     }
 
@@ -141,6 +153,14 @@ extension RoomPatch {
             )
         }
         unlisted = try reader.read()
+        if reader.remaining > 0 {
+            for _ in 0..<(try reader.readCount(limit: Limits.sessions)) {
+                replays.append(
+                    Replay(session: try reader.read(), log: try LogReplay(reading: &reader))
+                )
+            }
+            guard !replays.isEmpty else { throw .invalid(at: reader.offset) }
+        }
         try reader.finish()
     }
 }

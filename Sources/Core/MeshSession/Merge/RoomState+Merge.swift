@@ -45,6 +45,7 @@ extension RoomState {
         }
         for session in patch.started { bring(session, at: position) }
         for changes in patch.sessions { take(changes, at: position) }
+        for replay in patch.replays { take(replay.log, into: replay.session, at: position) }
         // Only after the joins: a session ends with its last participant, and its values with it.
         for member in members
         where !member.isPresent && buried.contains(member.process.tag) {
