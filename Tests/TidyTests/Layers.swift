@@ -117,7 +117,7 @@ enum Layers {
         "MeshStore": ["Glibc", "Synchronization"],
         "HuddleSQLite": ["Foundation", "Synchronization"],
         "MessageCoding": ["FoundationEssentials"],
-        "Huddle": ["FoundationEssentials", "Synchronization"],
+        "Huddle": ["FoundationEssentials", "Observation", "Synchronization"],
         "HuddleConsole": ["Foundation", "Glibc", "Synchronization"],
         "HuddleDesktop": ["Glibc", "Synchronization"],
         "HuddleWeb": ["Foundation", "Glibc", "Synchronization"],

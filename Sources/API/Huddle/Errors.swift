@@ -51,6 +51,12 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let upgradeNeeded: Kind = Kind(code: "upgradeNeeded")
         /// A lock was lost while the program worked under it.
         public static let lockLost: Kind = Kind(code: "lockLost")
+        /// A replica's state differs from that of another after the same commands.
+        public static let diverged: Kind = Kind(code: "diverged")
+        /// A state machine's state or command cannot be encoded or decoded.
+        public static let coding: Kind = Kind(code: "coding")
+        /// A command reached the log, but this replica missed its result.
+        public static let resultUnknown: Kind = Kind(code: "resultUnknown")
         /// The system refused a call.
         public static let system = Kind(code: "system")
     }

@@ -13,15 +13,18 @@ extension Node {
     /// Passes on the events that wait now; those that this causes wait for the next poll.
     func deliver(_ events: EngineEvents) {
         var isRoomChanged = false
+        var isViewChanged = false
         for _ in 0..<events.count {
             if events.isBatchNext {
                 let batch: MessageBatch = events.removeBatch()
                 registry[batch.session].receive(batch, on: self)
             } else if let event = events.next() {
                 if case .room = event { isRoomChanged = true }
+                if case .view = event { isViewChanged = true }
                 hear(event)
             }
         }
+        if isRoomChanged || isViewChanged { publishLogViews() }
         guard isRoomChanged else { return }
         publishHosts()
         for hub in registry.hubs { hub.publishAttachments() }

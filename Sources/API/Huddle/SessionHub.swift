@@ -35,6 +35,7 @@ final class SessionHub {
         let notices: Broadcast<Notice> = Broadcast(capacity: 256)
         let backPressure: Broadcast<BackPressure> = Broadcast(capacity: 256)
         let hosts: Broadcast<HostChange> = Broadcast(capacity: 64)
+        let logViews: Broadcast<LogView> = Broadcast(capacity: 1)
         var lastHost: HostChange?
         var latest: [(name: String, changes: Broadcast<LatestChange>)] = []
     }

@@ -1,0 +1,255 @@
+import MeshSession
+import MeshWire
+
+/// Connects a replica to its node: follows the log, and writes commands and snapshots to it.
+///
+/// It is an actor of its own, so that the application's code never runs on the node's thread.
+actor MachineDriver<State: ReplicableState> {
+    /// At most one task of each kind runs.
+    private enum Job: CaseIterable {
+        case follow, write, confirm, expire, rejoin
+    }
+
+    private let port: MachinePort
+    private let store: ReplicaStore<State>
+    private var follower: LogFollower<State>
+    private var view: LogView
+    private var calls: CallTable<State> = CallTable()
+    private var tasks: [Job: Task<Void, Never>] = [:]
+    private var failure: HuddleError?
+    /// The last command of this replica that is known to be in the log.
+    private var written: CommandID
+    /// Why the snapshot that is due cannot be stored, as of this end of the log.
+    private var obstacle: (error: HuddleError, mark: LogMark)?
+
+    init(port: MachinePort, store: ReplicaStore<State>, view: LogView, writer: UInt64) {
+        self.port = port
+        self.store = store
+        self.view = view
+        follower = LogFollower(store)
+        written = CommandID(writer: writer, number: 0)
+    }
+
+    /// Brings the replica up to a view, or throws why it has stopped.
+    func synchronize(with view: LogView) throws(HuddleError) {
+        adopt(view)
+        if let failure { throw failure }
+    }
+
+    func submit(_ request: CallTable<State>.Request) async throws -> State.Output {
+        if let failure { throw failure }
+        guard !Task.isCancelled else { throw HuddleError.cancelled }
+        guard calls.count < CallTable<State>.limit else {
+            throw HuddleError(
+                .tooFast,
+                "too many pending commands: the limit is \(CallTable<State>.limit)"
+            )
+        }
+        return try await withTaskCancellationHandler {
+            try await withCheckedThrowingContinuation { continuation in
+                calls.add(request, continuation)
+                startJobs()
+            }
+        } onCancel: {
+            Task { await self.cancel(request.token) }
+        }
+    }
+
+    func stop(with error: HuddleError) {
+        guard failure == nil else { return }
+        failure = error
+        store.finish(with: error)
+        calls.fail(with: error) { _ in true }
+        for job in Job.allCases { tasks[job]?.cancel() }
+    }
+
+    private func cancel(_ token: UInt64) { calls.fail(with: .cancelled) { $0.token == token } }
+
+    private func adopt(_ next: LogView) {
+        guard failure == nil, next.serial >= view.serial else { return }
+        view = next
+        do {
+            let (effects, isRebuilt) = try follower.follow(next.log)
+            calls.record(effects.results, replacingAll: isRebuilt)
+        } catch {
+            return stop(with: error)
+        }
+        if let writers = next.log.machine?.writers, writers[written.writer] < written.number {
+            // Unless the writer was evicted, its branch was dropped without a merge.
+            if !writers.mayHaveEvicted(written.writer) {
+                follower.announceLoss(
+                    of: UInt32(clamping: written.number - writers[written.writer]),
+                    id: "\(written.writer)"
+                )
+            }
+            replaceWriter()
+        }
+        switch next.absence {
+        case nil, .reconnectTimedOut?, .roomLeft?: startJobs()
+        default: stop(with: .participationEnded)
+        }
+    }
+
+    // MARK: Jobs
+
+    private func startJobs() {
+        for job in Job.allCases where tasks[job] == nil && isNeeded(job) {
+            tasks[job] = Task {
+                while isNeeded(job) { await perform(job) }
+                tasks[job] = nil
+            }
+        }
+    }
+
+    private func isNeeded(_ job: Job) -> Bool {
+        guard failure == nil else { return false }
+        return switch job {
+        case .follow: true
+        case .write:
+            view.epoch != nil && view.absence == nil && calls.hasReady(isPrimary: view.isPrimary)
+        case .confirm: view.isPrimary && calls.hasProvisional
+        case .expire: calls.count > 0
+        case .rejoin: view.epoch != nil && view.absence != nil
+        }
+    }
+
+    private func perform(_ job: Job) async {
+        switch job {
+        case .follow:
+            for await view in await port.views() { adopt(view) }
+            stop(with: await port.ending)
+        case .write: await writeNextBatch()
+        case .confirm:
+            let tokens: Set<UInt64> = calls.provisionalTokens
+            guard let confirmed = await port.confirmedView() else { return await port.pause() }
+            adopt(confirmed)
+            if view.epoch == confirmed.epoch { calls.finalize(tokens) }
+        case .expire:
+            await port.pause()
+            let now: Instant = port.node.instant
+            let reason: String =
+                view.isPrimary
+                ? "the room did not respond in time"
+                : "the room's primary side was not reached in time"
+            calls.fail(with: .unresponsive(reason)) { $0.deadline <= now }
+        case .rejoin:
+            do { try await port.node.joinSession(port.session) } catch {
+                if error.kind == .refused { stop(with: error) }
+            }
+            await port.pause()
+        }
+    }
+
+    // MARK: Writing
+
+    private func writeNextBatch() async {
+        await saveSnapshotIfDue()
+        if !view.isPrimary, let current = try? await port.view() { adopt(current) }
+        guard isNeeded(.write), let batch = takeBatch() else { return }
+        do {
+            try await append(batch)
+            written = CommandID(writer: batch.writer, number: batch.last)
+            calls.commitBatch(mayMerge: view.mayMerge)
+            startJobs()
+            await saveSnapshotIfDue()
+        } catch {
+            // Another branch may have taken the batch, so its numbers are never used again.
+            replaceWriter()
+            calls.failBatch(with: error)
+        }
+    }
+
+    private func takeBatch() -> CommandBatch? {
+        guard !view.isPrimary || obstacle != nil else {
+            return calls.takeBatch(after: written, isPrimary: true) { _ in }
+        }
+        // Only a command that stays out of the log can be refused for certain without the primary side.
+        var state: State = store.replica.state
+        return calls.takeBatch(after: written, isPrimary: view.isPrimary) {
+            [error = obstacle?.error] command in
+            var next: State = state
+            _ = try next.apply(command)
+            // The log's remaining space is for the commands that make a snapshot possible again.
+            if let error,
+                try MachineCoding.encode(next, as: "the state").count
+                    >= MachineCoding.encode(state, as: "the state").count
+            {
+                throw error
+            }
+            state = next
+        }
+    }
+
+    /// Repeats a batch until the log has it, even if its callers have stopped waiting.
+    private func append(_ batch: CommandBatch) async throws(HuddleError) {
+        let start: LogView = view
+        var isUncertain: Bool = false
+        while true {
+            do {
+                let answered: LogView = try await port.submit(.appendCommands(batch))
+                adopt(answered)
+                recoverResults(from: answered)
+            } catch {
+                if let current = try? await port.view() { adopt(current) }
+                if isPermanent(error.refusal) {
+                    var refusal: HuddleError = error
+                    refusal.mayTakeEffect = isUncertain || view.epoch != start.epoch
+                    throw refusal
+                }
+            }
+            guard failure == nil, written.writer == batch.writer,
+                let writers = view.log.machine?.writers
+            else { throw .resultUnknown }
+            if writers[batch.writer] >= batch.last { return }
+            // After so many other commands, the room may no longer recognize a retry.
+            if writers.mayHaveEvicted(batch.writer),
+                view.log.nextIndex > start.log.nextIndex + UInt64(MachineLimits.writers)
+            {
+                throw .resultUnknown
+            }
+            isUncertain = true
+            await saveSnapshotIfDue()
+            await port.pause()
+        }
+    }
+
+    private func isPermanent(_ refusal: CommandRefusal?) -> Bool {
+        switch refusal {
+        case nil, .notJoined?, .notMember?: false
+        case .full(.log, _)?: obstacle != nil
+        default: true
+        }
+    }
+
+    /// A slow replica may have skipped its own commands by a later snapshot.
+    private func recoverResults(from answered: LogView) {
+        guard calls.lacksResults, answered.epoch == view.epoch,
+            let snapshot = answered.log.machine?.snapshot,
+            var replica = try? StateReplica<State>(restoring: snapshot),
+            let effects = try? replica.advance(in: answered.log)
+        else { return }
+        calls.record(effects.results, replacingAll: false)
+    }
+
+    private func saveSnapshotIfDue() async {
+        guard failure == nil, let machine = view.log.machine, obstacle?.mark != view.log.head else {
+            return
+        }
+        obstacle = nil
+        // Older replicas must stop before they misread a command of this version.
+        guard
+            machine.snapshot.version < State.machineVersion
+                || SnapshotSchedule.isDue(in: view, for: written.writer)
+        else { return }
+        let mark: LogMark = view.log.head
+        do {
+            let snapshot: MachineSnapshot = try store.replica.snapshot()
+            adopt(try await port.submit(.saveSnapshot(snapshot, replacing: machine.savedAt)))
+        } catch {
+            if error.kind == .coding { stop(with: error) }
+            if error.kind == .tooLarge { obstacle = (error, mark) }
+        }
+    }
+
+    private func replaceWriter() { written = CommandID(writer: written.writer &+ 1, number: 0) }
+}

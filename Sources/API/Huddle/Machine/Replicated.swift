@@ -1,0 +1,97 @@
+import MeshSession
+import MeshWire
+public import Observation
+
+/// This program's replica of a session's state machine; see <doc:StateMachines>.
+///
+/// It runs while the program holds it or one of its sequences.
+public final class Replicated<State: ReplicableState>: Observable, Sendable {
+    private let port: MachinePort
+    private let store: ReplicaStore<State>
+    private let driver: MachineDriver<State>
+
+    fileprivate init(_ initial: State, port: MachinePort) async throws(HuddleError) {
+        guard !(State.self is AnyClass) else {
+            throw HuddleError(
+                .refused,
+                "a replicated state must be a struct or an enum, not a class"
+            )
+        }
+        let replica = StateReplica(initial)
+        let view: LogView = try await port.open(with: replica.snapshot())
+        let writer: UInt64 = await port.node.newSessionID().bytes.reduce(0) { $0 << 8 | UInt64($1) }
+        self.port = port
+        store = ReplicaStore(replica)
+        driver = MachineDriver(port: port, store: store, view: view, writer: writer)
+        try await driver.synchronize(with: view)
+    }
+
+    deinit { Task { [driver] in await driver.stop(with: .cancelled) } }
+
+    /// The local state, which includes each command whose `submit` has returned here. It is observable.
+    public var state: State { store.state }
+
+    /// Why the replica has stopped, or `nil` while it runs. It is observable.
+    public var failure: HuddleError? { store.failure }
+
+    /// Returns a state with every command that this side of the room had committed before the call.
+    public func current() async throws(HuddleError) -> State {
+        if let failure { throw failure }
+        try await port.node.catchUp()
+        try await driver.synchronize(with: port.view())
+        return state
+    }
+
+    /// Returns the present state and then each newer one, until the replica stops. A slow reader skips states.
+    public func states() -> MailboxSequence<State> { store.states().retaining(self) }
+
+    /// Returns the recent commands that merges have undone and then each new one, whoever submitted them.
+    public func reversals() -> MailboxSequence<Reversal<State.Command>> {
+        store.reversals().retaining(self)
+    }
+
+    /// Applies a command on all replicas, at most once.
+    ///
+    /// - Parameters:
+    ///   - command: At most 16 KiB when encoded.
+    ///   - requiringPrimary: Whether to wait for the primary side of a partition, so that no merge changes the result.
+    ///   - timeout: How long to wait, such as for an election or the end of a partition.
+    /// - Returns: What `apply` returned.
+    /// - Throws: What `apply` threw, or a ``HuddleError``. The command was not applied, unless
+    ///   ``HuddleError/mayTakeEffect`` is set.
+    @discardableResult
+    public func submit(
+        _ command: State.Command,
+        requiringPrimary: Bool = false,
+        within timeout: Duration = .seconds(20)
+    ) async throws -> State.Output {
+        let payload: [UInt8] = try MachineCoding.encode(
+            command,
+            as: "the command",
+            limit: SessionLog.entryLimit
+        )
+        // A command that cannot be decoded would stop every replica.
+        let decoded: State.Command = try MachineCoding.decode(payload, as: "the command")
+        let request = CallTable<State>.Request(
+            token: port.node.takeRequest(),
+            command: decoded,
+            payload: payload,
+            requiresPrimary: requiringPrimary,
+            deadline: port.node.instant + min(max(timeout, .zero), .seconds(1_000_000_000))
+        )
+        defer { withExtendedLifetime(self) {} }
+        return try await driver.submit(request)
+    }
+}
+
+extension Session {
+    /// Returns a replica of this session's state machine, which begins with `initial` unless it exists already.
+    ///
+    /// - Throws: `refused` if the session's log has another use; `upgradeNeeded` if the room is at feature level 0 or the
+    ///   state has a later version; `coding`; `tooLarge`; `notJoined`; `suspended`; `timedOut`.
+    public func replicate<State: ReplicableState>(
+        _ initial: State
+    ) async throws(HuddleError) -> Replicated<State> {
+        try await Replicated(initial, port: MachinePort(session: key, node: node))
+    }
+}
