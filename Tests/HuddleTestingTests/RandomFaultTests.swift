@@ -61,6 +61,41 @@ struct RandomFaultTests {
         }
     }
 
+    @Test("a failing schedule shrinks to the fault that matters, and prints as Swift")
+    func shrinking() async throws {
+        struct Broken: Error {}
+        let failure = try await #require(throws: FailingSchedule.self) {
+            try await RandomFaults(kinds: [.powerCut, .link], count: 8).check(
+                seed: 1,
+                nodeCount: 3,
+                within: .seconds(30)
+            ) {
+                if $0.contains(where: { $0.kind == .powerCut && $0.length >= .milliseconds(400) }) {
+                    throw Broken()
+                }
+            }
+        }
+        let fault = try #require(failure.schedule.first)
+        let start = Int((fault.start / .milliseconds(1)).rounded())
+        let length = Int((fault.length / .milliseconds(1)).rounded())
+        #expect(fault.nodes.count == 1 && (400..<800).contains(length))
+        #expect(
+            failure.schedule == [
+                .init(
+                    kind: .powerCut,
+                    start: .milliseconds(start),
+                    length: .milliseconds(length),
+                    nodes: fault.nodes
+                )
+            ]
+        )
+        #expect(
+            failure.description.hasSuffix(
+                "[\n    .init(kind: .powerCut, start: .milliseconds(\(start)), length: .milliseconds(\(length)), nodes: \(fault.nodes)),\n]"
+            )
+        )
+    }
+
     @Test("a partition splits the room while it lasts, and no longer")
     func partition() async throws {
         let simulation = Simulation(seed: 1)

@@ -31,6 +31,23 @@ public struct ScheduledFault: Hashable, Sendable, CustomStringConvertible {
     package var lossPercent: Int?
     package var delay: Duration?
 
+    /// Creates a fault; `lossPercent` and the one-way `delay` apply only to a link fault.
+    public init(
+        kind: Kind,
+        start: Duration,
+        length: Duration,
+        nodes: [Int],
+        lossPercent: Int? = nil,
+        delay: Duration? = nil
+    ) {
+        self.kind = kind
+        self.start = max(start, .zero)
+        self.length = max(length, .zero)
+        self.nodes = nodes
+        self.lossPercent = lossPercent.map { min(max($0, 0), 100) }
+        self.delay = delay.map { max($0, .zero) }
+    }
+
     var end: Duration { start + length }
 
     /// The fault in one line, for the message of a test that fails.
