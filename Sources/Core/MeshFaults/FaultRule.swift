@@ -5,8 +5,10 @@ package enum FaultPeer: Hashable, Sendable {
     case address(SocketAddress)
     /// Any address with this port, for nodes on one machine.
     case port(UInt16)
-    /// A node, whatever its address.
+    /// A node and its programs, whatever their addresses.
     case node(NodeID)
+    /// The same, and also what that address sends before it is authenticated.
+    case machine(NodeID, SocketAddress)
 }
 
 /// The packets of a node that a rule applies to.
@@ -47,6 +49,7 @@ package struct FaultRule: Sendable {
         case .address(let other): address == other
         case .port(let port): address.port == port
         case .node(let other): node == other
+        case .machine(let other, let known): node == other || address == known
         }
     }
 

@@ -159,6 +159,45 @@ extension ShortIdentifier: CustomStringConvertible {
     public var description: String { hexadecimal(bytes.prefix(4)) }
 }
 
+extension WideIdentifier: Codable {
+    /// Decodes a string of 64 hexadecimal digits.
+    public init(from decoder: any Decoder) throws {
+        self = try decodeIdentifier(from: decoder) { Self($0) }
+    }
+
+    /// Encodes a string of 64 hexadecimal digits.
+    public func encode(to encoder: any Encoder) throws {
+        try hexadecimal(bytes).encode(to: encoder)
+    }
+}
+
+extension ShortIdentifier: Codable {
+    /// Decodes a string of 32 hexadecimal digits.
+    public init(from decoder: any Decoder) throws {
+        self = try decodeIdentifier(from: decoder) { Self($0) }
+    }
+
+    /// Encodes a string of 32 hexadecimal digits.
+    public func encode(to encoder: any Encoder) throws {
+        try hexadecimal(bytes).encode(to: encoder)
+    }
+}
+
+private func decodeIdentifier<Identifier>(
+    from decoder: any Decoder,
+    _ make: ([UInt8]) -> Identifier?
+) throws -> Identifier {
+    guard let identifier = bytes(hexadecimal: try String(from: decoder)).flatMap(make) else {
+        throw DecodingError.dataCorrupted(
+            .init(
+                codingPath: decoder.codingPath,
+                debugDescription: "not an identifier in hexadecimal"
+            )
+        )
+    }
+    return identifier
+}
+
 /// The bytes in lower-case hex, two digits each.
 package func hexadecimal(_ bytes: some Sequence<UInt8>) -> String {
     let digits = Array("0123456789abcdef")

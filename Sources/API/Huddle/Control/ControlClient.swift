@@ -116,6 +116,19 @@ package final class ControlClient {
         )
     }
 
+    /// Makes a request without blocking the thread for its response; a `timeout` of `nil` waits until cancellation.
+    func request(_ op: String, timeout: Duration?) async throws(ControlFailure) -> ControlReply {
+        let request: Pending = try send(op)
+        let deadline: Instant = timeout.map { SystemClock.now() + $0 } ?? .distantFuture
+        while waitReadable([descriptor], until: SystemClock.now()) != [true] {
+            guard SystemClock.now() < deadline, !Task.isCancelled else {
+                throw timeoutFailure(request, after: timeout ?? .zero)
+            }
+            try? await Task.sleep(for: .milliseconds(10))
+        }
+        return try answer(to: request, within: .seconds(1))
+    }
+
     /// Whether the node answers on a second connection.
     private var isResponsive: Bool {
         guard let other = try? ControlClient(path: path), let request = try? other.send("status")

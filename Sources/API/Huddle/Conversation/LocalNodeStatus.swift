@@ -1,6 +1,3 @@
-import MeshNet
-import MeshWire
-
 /// The part of a node's status that the programs on its machine need.
 package struct LocalNodeStatus: Decodable, Sendable {
     private struct Process: Decodable {
@@ -32,14 +29,6 @@ package struct LocalNodeStatus: Decodable, Sendable {
         timeout: Duration? = .seconds(5)
     ) async throws(ControlFailure) -> LocalNodeStatus? {
         guard let client = try? ControlClient(path: socket) else { return nil }
-        let request: ControlClient.Pending = try client.send("status")
-        let deadline: Instant = timeout.map { SystemClock.now() + $0 } ?? .distantFuture
-        while waitReadable([client.descriptor], until: SystemClock.now()) != [true] {
-            guard SystemClock.now() < deadline, !Task.isCancelled else {
-                throw client.timeoutFailure(request, after: timeout ?? .zero)
-            }
-            try? await Task.sleep(for: .milliseconds(10))
-        }
-        return try client.answer(to: request, within: .seconds(1)).decode(LocalNodeStatus.self)
+        return try await client.request("status", timeout: timeout).decode(LocalNodeStatus.self)
     }
 }

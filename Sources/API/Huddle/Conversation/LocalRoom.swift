@@ -8,13 +8,18 @@ import MeshWire
 /// Whoever may open that node's control socket, this user alone, may ask it for an invitation; the
 /// program comes in as its guest, with an identity of its own that ends with it.
 package enum LocalRoom {
+    /// The control socket that the environment names, as the lab and the pytest fixture do.
+    private static var namedSocket: String? {
+        ProcessInfo.processInfo.environment["HUDDLE_SOCKET"].flatMap { $0.isEmpty ? nil : $0 }
+    }
+
     /// Enters the room with a node of this process; `socket` replaces the user's own control socket.
     package static func enter(
         socket: String? = nil,
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(EligibilityDiagnosis) -> ProgramMembership {
         guard let places = Places.ofUser else { throw .noRoom }
-        let socket: String = socket ?? places.controlSocket
+        let socket: String = socket ?? namedSocket ?? places.controlSocket
         struct Invite: Decodable {
             let link: String
             let interfaces: Set<String>?
@@ -39,6 +44,9 @@ package enum LocalRoom {
             }
             configuration.interfaces = configuration.interfaces ?? invite.interfaces
             let node = try await Node.start(configuration)
+            if socket == namedSocket, configuration.faults == nil {
+                await FaultMirror.start(on: node, socket: socket)
+            }
             do {
                 _ = try await node.join(Invitation(invite.link))
             } catch {
@@ -70,7 +78,7 @@ package enum LocalRoom {
         if configuration.interfaces == nil, configuration.reach != .loopback {
             do {
                 configuration.interfaces = try await LocalNodeStatus.query(
-                    socket: socket ?? places.controlSocket
+                    socket: socket ?? namedSocket ?? places.controlSocket
                 )?.interfaces
             } catch {
                 let message: String = "cannot learn which interfaces to use: \(error.message)"

@@ -1,4 +1,5 @@
 import MeshEngine
+import MeshFaults
 import MeshNet
 import MeshWire
 
@@ -50,7 +51,10 @@ struct NodeNetwork {
             let passes: Bool = socket.admit(
                 bytes,
                 on: path,
-                node: engine.sender(of: bytes) ?? owner(of: path.remote, in: engine),
+                node: machine(
+                    of: engine.sender(of: bytes) ?? owner(of: path.remote, in: engine),
+                    in: engine
+                ),
                 isDiscovery: isDiscovery,
                 now: now
             )
@@ -63,7 +67,7 @@ struct NodeNetwork {
     /// Sends and empties a batch.
     func send(_ batch: inout DatagramBatch, of engine: borrowing Engine, now: Instant) {
         if socket.isImpaired {
-            socket.send(batch, now: now) { owner(of: $0, in: engine) }
+            socket.send(batch, now: now) { machine(of: owner(of: $0, in: engine), in: engine) }
             reportCaptured(with: engine)
         } else {
             socket.send(batch)
@@ -93,6 +97,12 @@ struct NodeNetwork {
     /// Returns the node that is connected at `address`, or else one that was.
     private func owner(of address: SocketAddress, in engine: borrowing Engine) -> NodeID? {
         engine.node(at: address) ?? addresses.first { $0.value.contains(address) }?.key
+    }
+
+    /// Returns the node whose fault rules apply to a peer: a program shares those of the node that let it in.
+    private func machine(of peer: NodeID?, in engine: borrowing Engine) -> NodeID? {
+        guard let peer, let owner = engine.roster?.owners[peer] else { return peer }
+        return socket.emulator.rules.entries.contains { $0.rule.peer == .node(peer) } ? peer : owner
     }
 
     /// Decrypts the captured packets while their keys still exist, and passes them on.

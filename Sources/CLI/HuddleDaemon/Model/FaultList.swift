@@ -41,6 +41,7 @@ package struct FaultList: Codable, Sendable {
     package let rules: [Rule]
     package let cuts: [String]
     package let active: [Active]?
+    private let forPrograms: [MirroredFault]?
     package var warnings: [String]?
 
     package init(_ entries: [FaultRules.Entry], members: [MemberKey], now: Instant) {
@@ -50,6 +51,7 @@ package struct FaultList: Codable, Sendable {
             guard let peer = rule.peer, let conditions = rule.conditions else { return nil }
             return Rule(to: Self.text(peer), conditions: conditions.description)
         }
+        forPrograms = all.map(MirroredFault.init)
         cuts = all.filter(\.isCut).compactMap { $0.peer.map(Self.text) }
         active = entries.map { entry in
             let counters: LinkCounters = entry.counters
@@ -102,7 +104,7 @@ package struct FaultList: Codable, Sendable {
 
     private static func text(_ peer: FaultPeer) -> String {
         switch peer {
-        case .address(let address): address.description
+        case .address(let address), .machine(_, let address): address.description
         case .port(let port): "port \(port)"
         case .node(let node): node.shortFingerprint
         }

@@ -157,8 +157,8 @@ actor Agent {
 
     private func connect(_ contacts: [AgentContact], ticket: [UInt8]?) async {
         let sockets: [SocketAddress] = contacts.compactMap { SocketAddress($0.address) }
-        addresses = sockets.map(FaultPeer.address)
         identities = contacts.compactMap { NodeID($0.identity) }
+        addresses = zip(identities, sockets).map(FaultPeer.machine)
         changeLinks { [addresses] in $0.install(in: &$1, addresses: addresses) }
         updateLinks(at: clock.now)
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
