@@ -41,11 +41,13 @@ extension GroupActivity {
 
     /// Asks whether the activity shall be shared, before it is started.
     ///
-    /// Where activities cannot be started the answer is `activationDisabled` at once, and the program goes
+    /// Where activities cannot be started the answer is `activationDisabled`, and the program goes
     /// on alone. Else ``GroupActivityPolicy/activation`` answers; without one the answer is
     /// `activationPreferred`. It is `cancelled` if that takes longer than 60 s, or if the task is cancelled.
     public func prepareForActivation() async -> GroupActivityActivationResult {
-        guard Conversation.current.eligibility == nil else { return .activationDisabled }
+        guard (try? await Conversation.current.node()) != nil else {
+            return Task.isCancelled ? .cancelled : .activationDisabled
+        }
         guard let ask = await GroupActivityPolicy.activation else { return .activationPreferred }
         let (identifier, shown) = (Self.activityIdentifier, await timelyMetadata)
         return await TimeLimit.value(within: TimeLimit.activation) {
@@ -76,7 +78,7 @@ extension GroupActivity {
         let payload = try ActivityPayload.encode(self)
         let shown = await timelyMetadata
         do {
-            let node = try conversation.node()
+            let node = try await conversation.node()
             _ = try await node.start(Self.activityIdentifier, payload: payload, shown: shown)
             return true
         } catch let diagnosis as EligibilityDiagnosis {

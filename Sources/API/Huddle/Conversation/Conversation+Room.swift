@@ -43,3 +43,20 @@ extension Conversation {
         return try await node.createRoom(named: name)
     }
 }
+
+extension Room {
+    /// Returns the room of the node that `huddle up` runs for this user, or that `HUDDLE_SOCKET` names.
+    ///
+    /// The first call enters that room. In a simulation, it is the room of the running participant.
+    public static func current() async throws(EligibilityDiagnosis) -> Room {
+        let conversation: Conversation = .current
+        do {
+            _ = try await conversation.node()
+        } catch {
+            // A room that lacks its majority is still the program's room.
+            guard error == .viewNotInstalled else { throw error }
+        }
+        guard let room = await conversation.room else { throw .noRoom }
+        return room
+    }
+}

@@ -3,7 +3,7 @@ import Synchronization
 /// The room that a program's activities live in: where Apple has a call, here is a room.
 ///
 /// A program has one, ``process``. What it is told by ``use(_:)`` comes first; else, at first use, it
-/// enters the room of the node that `huddle up` runs for this user, as a guest with an identity of its
+/// enters the room of the node that `huddle up` runs for this user, or that `HUDDLE_SOCKET` names, as a guest with an identity of its
 /// own. It leaves that room when the node does, and enters the node's next one.
 /// A test that plays several participants in one process makes several and runs each part of it
 /// ``run(_:)`` in its own.
@@ -20,6 +20,8 @@ public final class Conversation: Sendable {
         var node: Node?
         var diagnosis: EligibilityDiagnosis? = .noRoom
         var isEntering = false
+        /// The first attempt to enter the local node's room.
+        var firstAttempt: Broadcast<Void>?
         var following: Task<Void, Never>?
         var listeners: [Mailbox<EligibilityDiagnosis?>] = []
         var nodeListeners: [Mailbox<Node>] = []
@@ -53,6 +55,7 @@ public final class Conversation: Sendable {
             for listener in state.nodeListeners { listener.send(node) }
         }
         await look(at: node)
+        state.withLock { $0.firstAttempt }?.finish()
         state.withLock { state in
             guard state.node === node else { return }
             state.following?.cancel()
@@ -95,8 +98,12 @@ public final class Conversation: Sendable {
         return mailbox.makeSequence()
     }
 
-    /// The node, if it is in a room that works.
-    package func node() throws(EligibilityDiagnosis) -> Node {
+    /// The node, if it is in a room that works; a program that has just started waits for its first attempt to enter.
+    package func node() async throws(EligibilityDiagnosis) -> Node {
+        enter()
+        if let attempt = state.withLock({ $0.firstAttempt }) {
+            for await _ in attempt.subscribe() {}
+        }
         if let diagnosis = eligibility { throw diagnosis }
         guard let node = state.withLock({ $0.node }) else { throw .noRoom }
         return node
@@ -149,7 +156,9 @@ public final class Conversation: Sendable {
         guard self === Self.process else { return }
         let isFirst = state.withLock { state in
             defer { state.isEntering = true }
-            return !state.isEntering && state.node == nil
+            guard !state.isEntering, state.node == nil else { return false }
+            state.firstAttempt = Broadcast(capacity: 1)
+            return true
         }
         guard isFirst else { return }
         Task {
@@ -163,6 +172,7 @@ public final class Conversation: Sendable {
                 } catch {
                     // What the program says itself meanwhile counts.
                     become(error, for: nil)
+                    state.withLock { $0.firstAttempt }?.finish()
                     try? await Task.sleep(for: error == .noRoom ? .seconds(2) : .seconds(60))
                 }
             }
