@@ -83,6 +83,11 @@ extension Engine {
                 })
             else { break }
             consensus?.refused(by: process, now: now)
+            // Another machine's refusal may come from a firewall.
+            if roster?.owners[process.nodeID] == self.process.nodeID {
+                upkeep.noteExit(of: process)
+                reviewLeases(now: now)
+            }
         }
     }
 

@@ -20,6 +20,8 @@ struct Upkeep: Sendable {
     private(set) var recordDue: Instant?
     /// Nodes that consensus wants a pair with.
     private(set) var wantedNodes: [NodeID] = []
+    /// The latest programs of this node whose ports have closed.
+    private var exitedPrograms: [ProcessID] = []
 
     /// Addresses are stored at most this often.
     static let recordSpacing: Duration = .milliseconds(100)
@@ -31,6 +33,18 @@ struct Upkeep: Sendable {
     mutating func wanted(_ nodeID: NodeID) {
         guard !wantedNodes.contains(nodeID), wantedNodes.count < Limits.members else { return }
         wantedNodes.append(nodeID)
+    }
+
+    mutating func noteExit(of program: ProcessID) {
+        guard !exitedPrograms.contains(program) else { return }
+        exitedPrograms = exitedPrograms.suffix(Limits.members - 1) + [program]
+    }
+
+    /// Returns the commands that spare senders the wait for programs which cannot come back.
+    func expiries(in room: RoomState, isLeader: Bool) -> [Correction] {
+        guard !exitedPrograms.isEmpty, isLeader || room.level >= .one else { return [] }
+        return room.away.filter { exitedPrograms.contains($0.participant.process) }
+            .map { Correction(.expire($0.participant.id), in: $0.session) }
     }
 
     mutating func takeWanted() -> [NodeID] {

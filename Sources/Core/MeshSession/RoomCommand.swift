@@ -25,7 +25,7 @@ package enum RoomCommand: Hashable, Sendable {
     case join(nonce: UInt64)
     /// 0x14: the origin's participant leaves.
     case leave
-    /// 0x15: the leader removes a participant that was away longer than the grace.
+    /// 0x15: the leader removes a participant that was away longer than the grace; from level 1, a node may also remove its own program.
     case expire(ParticipantID)
     /// 0x16: capacity, lock, control and rights.
     case setOptions(SessionOptions)

@@ -301,7 +301,10 @@ extension RoomState {
         sessionAt index: Int,
         by origin: ProcessID
     ) throws(CommandRefusal) {
-        guard origin.tag == leader else { throw .notLeader }
+        let owner: NodeID? = sessions[index].participant(id).map { self.owner(of: $0.process) }
+        guard origin.tag == leader || level >= .one && owner == origin.nodeID else {
+            throw .notLeader
+        }
         guard let participant = sessions[index].participant(id) else {
             throw .noSuchParticipant(id)
         }

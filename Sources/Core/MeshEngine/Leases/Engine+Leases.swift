@@ -39,7 +39,8 @@ extension Engine {
         let review: LockClient.Review = leases.review(
             observer.seen,
             status,
-            adding: hostingCorrections,
+            adding: hostingCorrections
+                + upkeep.expiries(in: observer.seen, isLeader: status.isLeader),
             now: now
         )
         for (request, event) in review.events { events.append(.lock(request, event)) }
