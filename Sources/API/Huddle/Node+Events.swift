@@ -27,7 +27,10 @@ extension Node {
         if isRoomChanged || isViewChanged { publishLogViews() }
         guard isRoomChanged else { return }
         publishHosts()
-        for hub in registry.hubs { hub.publishAttachments() }
+        for hub in registry.hubs {
+            hub.publishAttachments()
+            hub.publishParticipants(on: self)
+        }
         for hub in registry.hubs where !hub.participation.playback.subscribers.isEmpty {
             PlaybackPort(session: hub.key, node: self).view(on: self).map {
                 hub.participation.playback.send($0)

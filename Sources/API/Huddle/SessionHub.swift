@@ -30,6 +30,7 @@ final class SessionHub {
     /// What ends with the session.
     final class Observers {
         let participants: Broadcast<ParticipantChange> = Broadcast(capacity: 4096)
+        let participantLists: Broadcast<[Participant]> = Broadcast(capacity: 1)
         let turnover: Broadcast<Turnover> = Broadcast(capacity: 256)
         let values: Broadcast<ValueChange> = Broadcast(capacity: 4096)
         let notices: Broadcast<Notice> = Broadcast(capacity: 256)
@@ -71,6 +72,7 @@ final class SessionHub {
     private var lastRoute: (stream: UInt64, queue: SharedReadQueue, sender: Sender)?
     /// The number of queues at which the unused ones are removed next.
     private var queueLimit: Int = 1024
+    private var haveParticipantsChanged: Bool = false
     private var previousLocal: ParticipantID?
     /// Set while ``attachments`` has changes that are not published: whether those are additions.
     private var unpublishedAreAdditions: Bool?
@@ -157,6 +159,15 @@ final class SessionHub {
     func publish(_ change: @autoclosure () -> ParticipantChange) {
         routes = [:]
         observers.participants.send(change())
+        haveParticipantsChanged = true
+    }
+
+    func publishParticipants(on node: isolated Node) {
+        guard exchange(&haveParticipantsChanged, with: false),
+            !observers.participantLists.subscribers.isEmpty
+        else { return }
+        let list: [Participant] = node.participants(of: key)
+        observers.participantLists.send(list)
     }
 
     func apply(_ event: RoomEvent, on node: isolated Node) {

@@ -99,7 +99,7 @@ public struct SessionLog: Sendable {
 /// One entry of a session's sequence.
 public struct LogEntry: Hashable, Identifiable, Sendable {
     /// Tells an entry from every other of its session, before and after it has its place.
-    public struct ID: Hashable, Sendable {
+    public struct ID: Hashable, Codable, Sendable {
         /// The participant that appended it; it may be gone.
         public let author: ParticipantID
         let number: UInt64

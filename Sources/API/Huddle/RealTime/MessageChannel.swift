@@ -10,6 +10,7 @@ public struct MessageChannel<Payload: Codable & Sendable>: Sendable {
     public let name: String
     /// The channel's lane.
     public let mode: DeliveryMode
+    fileprivate let encoding: ChannelEncoding
     fileprivate let session: Session
 
     /// Sends a value, and waits as `confirm` says; see ``post(_:key:to:)`` for a frame loop.
@@ -51,12 +52,12 @@ public struct MessageChannel<Payload: Codable & Sendable>: Sendable {
     /// They are not confirmed as processed, unless another reader takes them.
     public func messages() async -> MailboxSequence<TypedMessage<Payload>> {
         let reader: MailboxSequence<Message> = await session.messages(on: name, mode: mode)
-        return MailboxSequence(source: DecodingSource<Payload>(reader.source))
+        return MailboxSequence(source: DecodingSource<Payload>(reader.source, encoding: encoding))
     }
 
     private func encode(_ value: Payload) throws(MessengerError) -> [UInt8] {
         let bytes: [UInt8]
-        do { bytes = try MessageEncoder().encoded(value) } catch {
+        do { bytes = try encoding.encode(value) } catch {
             throw .encoding(error.reason, path: error.path)
         }
         let limit: Int = mode == .reliable ? MessageLimits.payloadBytes : Session.fastPostLimit
@@ -80,15 +81,27 @@ extension Session {
         of type: Payload.Type,
         mode: DeliveryMode = .reliable
     ) -> MessageChannel<Payload> {
-        MessageChannel(name: name, mode: mode, session: self)
+        channel(name, of: type, mode: mode, encoding: .binary)
+    }
+
+    /// Returns the channel `name` as a channel of values in an encoding, which all its users must share.
+    public func channel<Payload: Codable & Sendable>(
+        _ name: String,
+        of type: Payload.Type,
+        mode: DeliveryMode = .reliable,
+        encoding: ChannelEncoding
+    ) -> MessageChannel<Payload> {
+        MessageChannel(name: name, mode: mode, encoding: encoding, session: self)
     }
 }
 
 /// Decodes a reader's messages on the thread that takes them.
 private final class DecodingSource<Payload: Decodable & Sendable>: ElementSource {
     private let source: any ElementSource<Message>
+    private let encoding: ChannelEncoding
 
-    init(_ source: any ElementSource<Message>) {
+    init(_ source: any ElementSource<Message>, encoding: ChannelEncoding) {
+        self.encoding = encoding
         self.source = source
     }
 
@@ -111,7 +124,7 @@ private final class DecodingSource<Payload: Decodable & Sendable>: ElementSource
     private func decode(_ message: Message, later: Int) -> TypedMessage<Payload>? {
         // The decoder's memory grows with its input, which a peer chooses.
         guard message.payload.count <= MessageLimits.payloadBytes,
-            let value = try? MessageDecoder().decode(Payload.self, from: message.payload)
+            let value = try? encoding.decode(Payload.self, from: message.payload)
         else {
             source.reject(later: later)
             return nil
