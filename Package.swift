@@ -265,6 +265,11 @@ let package = Package(
             dependencies: ["Huddle"],
             path: "Sources/Examples/CoinRush"
         ),
+        .executableTarget(
+            name: "TicketOffice",
+            dependencies: ["Huddle"],
+            path: "Sources/Examples/TicketOffice"
+        ),
 
         // Tests.
         .target(
@@ -314,7 +319,11 @@ let package = Package(
                 "MeshWire",
             ]
         ),
-        tests("ScenarioTests", ["MeshScenarios", "MeshSimulator"], files: ["Scenarios", "Scripts"]),
+        tests(
+            "ScenarioTests",
+            ["MeshScenarios", "MeshSimulator"],
+            files: ["Scenarios", "Scripts"]
+        ),
         tests("MeshStoreTests", ["MeshStore", "MeshContent", "MeshCrypto", "MeshWire"]),
         tests("MeshNetTests", ["MeshNet", "CLinux", "MeshWire"]),
         tests(
@@ -375,6 +384,7 @@ let package = Package(
                 "CoinRush",
             ]
         ),
+        tests("ApplicationTests", ["HuddleTesting", "Huddle", "MeshWire", "TicketOffice"]),
         tests(
             "DaemonTests",
             [
