@@ -60,6 +60,21 @@ import Testing
             .removeEphemeral(owner: participant, key: "k"), .requestLock(name: "k", number: .max),
             .releaseLock(number: 7), .expireLocks(absentSince: position),
             .raiseLevel(FeatureLevel(number: 1), view: position.epoch),
+            .acceptMove(
+                LogDraft(number: 1, payload: [2]),
+                DecisionBasis(.start, allowsAppends: false)
+            ),
+            .rejectMove(
+                MoveID(participant: participant, number: 3),
+                note: "no",
+                DecisionBasis(.start, allowsAppends: true)
+            ),
+            .declineHosting,
+            .appendCommands(CommandBatch(writer: 7, previous: 9, payloads: [[], [1]])),
+            .saveSnapshot(
+                MachineSnapshot(name: "m", version: 2, mark: .start, bytes: [1]),
+                replacing: position
+            ),
             .acknowledgeConflict(.value, key: "k"), .acknowledgeConflict(.ending, key: ""),
         ] + playback.map { .playback(PlaybackTests.operation($0, at: 5)) }
 
@@ -139,7 +154,7 @@ import Testing
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
             numbers == [0x01, 0x04] + Array(0x10...0x1b) + Array(0x20...0x2d)
-                + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40]
+                + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40, 0x101, 0x102, 0x103, 0x104, 0x105]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))
     }

@@ -1,0 +1,128 @@
+import Huddle
+import HuddleTesting
+import Testing
+
+@MainActor
+@Suite("A state machine after a merge")
+struct MachineMergeTests {
+    @Test(
+        "the loser's commands follow the winner's, and a program that starts later hears of a reversal"
+    )
+    func replay() async throws {
+        let stage = try await Stage(3, isDurable: true)
+        let accounts = try await stage.replicas(Account(balance: 10))
+        await stage.isolate(2)
+        try await stage.wait {
+            try await accounts[0].submit(.add(-7))
+            try await accounts[2].submit(.add(-8))
+            try await accounts[2].submit(.add(100))
+        }
+        // The merge needs no program on the losing side.
+        await stage.members[2].cutPower()
+        try await stage.restart(2)
+        try await stage.heal()
+        #expect(accounts[1].reversals().drain().map(\.command) == [.add(-8)])
+        try await stage.wait { try await accounts[0].submit(.large, times: 20) }
+        let restarted = try await stage.run(2) { try await $0.replicate(Account()) }
+        #expect(restarted.state.balance == 123)
+        #expect(
+            restarted.reversals().drain().map(\.id) == accounts[1].reversals().drain().map(\.id)
+        )
+    }
+
+    @Test("a refusal on the losing side is not applied later")
+    func refusal() async throws {
+        let stage = try await Stage(3)
+        let accounts = try await stage.replicas(Account())
+        await stage.isolate(2)
+        await #expect(throws: Account.Overdrawn()) {
+            try await stage.wait { try await accounts[2].submit(.add(-1)) }
+        }
+        try await stage.wait { try await accounts[0].submit(.add(5)) }
+        try await stage.heal()
+        #expect(accounts.map(\.state.balance) == [5, 5, 5])
+    }
+
+    @Test(
+        "a command that ran on both sides counts once, and is reported if only the loser accepted it",
+        arguments: [1, 8]
+    )
+    func duplicate(amount: Int) async throws {
+        let stage = try await Stage(3)
+        let accounts = try await stage.replicas(Account(balance: 10))
+        for sender in stage.members[..<2] {
+            stage.simulation.network.partition(from: sender, to: stage.members[2])
+        }
+        try await stage.wait { try await accounts[0].submit(.add(-7)) }
+        #expect(try await stage.wait { try await accounts[2].submit(.add(-amount)) } == 10 - amount)
+        try await stage.heal()
+        #expect(accounts.allSatisfy { $0.state.balance == (amount == 1 ? 2 : 3) })
+        #expect(
+            accounts[2].reversals().drain().map { $0.reason.hasPrefix("the other side") }
+                == (amount == 1 ? [] : [true])
+        )
+    }
+
+    @Test("a command that requires the primary gets its result only there", arguments: [0.0, 2])
+    func final(delay: Double) async throws {
+        let stage = try await Stage(3)
+        let accounts = try await stage.replicas(Account())
+        await stage.isolate(2, waiting: delay)
+        let call = try await stage.start(2) { _ in
+            try await accounts[2].submit(.add(1), requiringPrimary: true)
+        }
+        await stage.advance(2)
+        try await stage.wait { try await accounts[0].submit(.add(10), requiringPrimary: true) }
+        try await stage.heal()
+        #expect(try await stage.wait { try await call.value } == 11)
+    }
+
+    @Test(
+        "a machine that began on the losing side, or on both, keeps all commands",
+        arguments: [false, true]
+    )
+    func startedApart(onBoth: Bool) async throws {
+        let stage = try await Stage(3)
+        await stage.isolate(2)
+        let loser = try await stage.run(2, in: "new") { try await $0.replicate(Account()) }
+        try await stage.wait { try await loser.submit(.add(1)) }
+        try await stage.run(0, in: "new") {
+            if onBoth { try await $0.replicate(Account()).submit(.add(10)) }
+        }
+        try await stage.heal()
+        #expect(try await stage.wait { try await loser.submit(.add(100)) } == (onBoth ? 111 : 101))
+    }
+
+    @Test("1 MiB of commands is replayed, and any beyond are counted", arguments: [65, 80])
+    func longPartition(count: Int) async throws {
+        let stage = try await Stage(3)
+        let accounts = try await stage.replicas(Account())
+        await stage.isolate(2)
+        try await stage.wait {
+            try await accounts[0].submit(.large, times: 20)
+            try await accounts[2].submit(.large, times: count)
+        }
+        try await stage.heal()
+        for account in accounts {
+            let lost = account.reversals().drain().reduce(0) { $0 + $1.count }
+            #expect(account.state.balance + lost == 20 + count)
+            #expect((lost == 0) == (count == 65))
+        }
+    }
+
+    @Test("a late program gets the newest 256 reversals, and the number of the others")
+    func manyReversals() async throws {
+        let stage = try await Stage(2)
+        let accounts = try await stage.replicas(Account(balance: 300))
+        await stage.isolate(1)
+        try await stage.wait {
+            try await accounts[0].submit(.add(-300))
+            try await accounts[1].submit(.add(-1), times: 300)
+        }
+        try await stage.heal()
+        #expect(accounts[1].reversals().drain().count { $0.command != nil } == 300)
+        try await stage.wait { try await accounts[0].submit(.add(1)) }
+        let late = try await stage.run(0) { try await $0.replicate(Account()).reversals().drain() }
+        #expect(late.map(\.count) == [44] + Array(repeating: 1, count: 256))
+    }
+}
