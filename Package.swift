@@ -196,6 +196,7 @@ let package = Package(
             [
                 "HuddleMeasurement",
                 "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
+                "HuddleSQLite",
                 "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
                 "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
             ]

@@ -79,7 +79,7 @@ enum Layers {
         ],
         "HuddleBench": [
             "HuddleMeasurement",
-            "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
+            "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia", "HuddleSQLite",
             "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
             "MeshTransport", "MeshCrypto", "MessageCoding", "MeshWire",
         ],

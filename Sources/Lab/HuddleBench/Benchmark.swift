@@ -5,7 +5,7 @@ package import HuddleConsole
 package struct Benchmark {
     package static let names: [String] = [
         "failover", "coding", "activities", "bulk", "messages", "fast", "ping", "thin", "lossy",
-        "grid", "handshake", "memory", "fanout", "tcp", "soak", "playback", "swarm",
+        "grid", "handshake", "memory", "fanout", "tcp", "soak", "playback", "swarm", "machine",
     ]
 
     package var isJSON: Bool = false
@@ -48,6 +48,7 @@ package struct Benchmark {
                 trials: trials ?? 10,
                 duration: .seconds(seconds ?? 20)
             ).run()
+        case "machine": try await MachineBench(isJSON: isJSON).run()
         case "coding": try CodingBench(isJSON: isJSON).run()
         case "activities": try await ActivitiesBench(isJSON: isJSON, isOfJournal: isOfJournal).run()
         default:

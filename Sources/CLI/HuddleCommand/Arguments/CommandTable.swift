@@ -763,6 +763,8 @@ let commandTable: [CommandSpecification] = [
                 + "players. Needs mpv and ffmpeg.",
             "swarm: 100 MB to seven nodes with 100 Mbit/s uplinks, compared with one TCP transfer, and "
                 + "the latency of a 60 Hz stream beside it. Needs the same as tcp.",
+            "machine: commands of a state machine with 500 kB on three durable nodes, compared with value "
+                + "writes. Reports memory and disk use, and checks a late join and a restart.",
         ],
         examples: ["huddle bench failover --nodes 3,5 --trials 100", "huddle bench coding --json"],
         operandCount: 1...1,
