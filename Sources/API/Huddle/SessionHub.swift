@@ -37,6 +37,7 @@ final class SessionHub {
         let backPressure: Broadcast<BackPressure> = Broadcast(capacity: 256)
         let hosts: Broadcast<HostChange> = Broadcast(capacity: 64)
         let logViews: Broadcast<LogView> = Broadcast(capacity: 1)
+        var lastLogView: LogView?
         var lastHost: HostChange?
         var latest: [(name: String, changes: Broadcast<LatestChange>)] = []
     }

@@ -15,6 +15,12 @@ struct LogView: Sendable {
     let mayMerge: Bool
     /// Why the node is not a participant.
     let absence: GroupSessionError?
+
+    /// Whether a replica has nothing to do, as after a write of a value.
+    func isSame(as other: LogView) -> Bool {
+        log.head == other.log.head && log.machine == other.log.machine && epoch == other.epoch
+            && isPrimary == other.isPrimary && absence == other.absence
+    }
 }
 
 /// A state machine's access to its node.
@@ -27,7 +33,8 @@ struct MachinePort: Sendable {
     /// Returns the present view and then always the newest, until the session ends.
     func views() async -> MailboxSequence<LogView> {
         await node.withHub(of: session) { hub, node in
-            hub.observers.logViews.subscribe(
+            hub.observers.lastLogView = nil
+            return hub.observers.logViews.subscribe(
                 startingWith: node.logView(of: hub.key).map { [$0] } ?? []
             )
         }
@@ -97,7 +104,10 @@ struct MachinePort: Sendable {
 extension Node {
     func publishLogViews() {
         for hub in registry.hubs where !hub.observers.logViews.subscribers.isEmpty {
-            if let view = logView(of: hub.key) { hub.observers.logViews.send(view) }
+            guard let view = logView(of: hub.key),
+                exchange(&hub.observers.lastLogView, with: view)?.isSame(as: view) != true
+            else { continue }
+            hub.observers.logViews.send(view)
         }
     }
 
