@@ -360,6 +360,12 @@ let package = Package(
             dependencies: ["GroupActivities", "Huddle", "MeshFaults"],
             path: "Tests/SharePlayPeer"
         ),
+        // A program beside `huddle up`, for Tests/Programs.
+        .executableTarget(
+            name: "RoomProgram",
+            dependencies: ["GroupActivities", "Huddle"],
+            path: "Tests/RoomProgram"
+        ),
         // Another such program, with types of its own by the same names.
         .executableTarget(
             name: "SharePlayStranger",

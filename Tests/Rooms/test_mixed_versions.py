@@ -139,3 +139,23 @@ def test_a_mixed_room_survives_faults_and_is_upgraded(tmp_path, policy, inviter,
         upgrade_under_writes(mesh, workload, installations)
         assert {version_of(node) for node in mesh.nodes} == {"current"}
         workload.exchange(mesh.nodes)
+
+
+@pytest.mark.parametrize("level", [0, 1])
+def test_only_a_room_at_level_0_admits_the_released_program(tmp_path, level):
+    installations = Installations(tmp_path)
+    installations.install("bob", "current")
+    installations.install("cy", "released")
+    limited = tmp_path / "huddle-ada"
+    limited.write_text(f'#!/bin/sh\nexec "$HUDDLE_PROGRAM" "$@" --feature-level={level}\n')
+    limited.chmod(0o755)
+    with cluster(installations.launcher) as mesh:
+        ada, _ = mesh.start("ada", "bob")
+        assert ada.status()["node"]["featureLevel"] == level
+        mesh.wait_until(lambda: ada.status()["room"]["featureLevel"] == level)
+        if level == 0:
+            mesh.start("cy")
+            Workload(mesh, "available", tmp_path).exchange(mesh.nodes[1:])
+        else:
+            with pytest.raises(huddle.HuddleError, match=r"needs Huddle 1\.1"):
+                mesh.start("cy")

@@ -53,7 +53,9 @@ import Testing
         let fixtures = SourceTree.paths(under: "Tests") { $0 != "swift" && $0 != "md" }
         let code = SourceTree.tests.map { $0.lines.joined(separator: "\n") }.joined()
         // Tools/mutants reads and checks its own files, and pytest collects its own.
-        let collected = ["Tests/Mutants/", "Tests/Python/", "Tests/Rooms/", "Tests/Tools/"]
+        let collected = [
+            "Tests/Mutants/", "Tests/Programs/", "Tests/Python/", "Tests/Rooms/", "Tests/Tools/",
+        ]
         for path in fixtures where !collected.contains(where: path.hasPrefix) {
             let parts = path.components(separatedBy: "/")
             // Named itself, or the folder that a test lists.
