@@ -13,16 +13,29 @@ private enum Sample {
         }
     }
 
+    struct Seats: ReplicableState {
+        struct Taken: Error {}
+        var sold: Set<Int> = []
+
+        // Every member applies the same commands in the same order.
+        mutating func apply(_ seat: Int) throws {
+            guard sold.insert(seat).inserted else { throw Taken() }
+        }
+    }
+
     static func greet(_ folder: String, print: (String) -> Void) async throws {
         let ada = try await Node.start(.init(name: "ada", places: Places(below: "\(folder)/ada")))
         let bob = try await Node.start(.init(name: "bob", places: Places(below: "\(folder)/bob")))
         let room = try await ada.createRoom(named: "den")
         let joined = try await bob.join(Invitation(room.invite().link))
 
-        let inbox = try await joined.standingSession("chat").messages()
-        try await room.standingSession("chat").send(Array("hello".utf8))
-        for await message in inbox.prefix(1) {
-            print("bob received: \(String(decoding: message.payload, as: UTF8.self))")
+        let adas = try await room.standingSession("tickets").replicate(Seats())
+        let bobs = try await joined.standingSession("tickets").replicate(Seats())
+        try await adas.submit(12)
+        do {
+            try await bobs.submit(12)
+        } catch is Seats.Taken {
+            print("bob is too late; sold: \(bobs.state.sold)")
         }
         await bob.stop()
         await ada.stop()
@@ -41,7 +54,7 @@ struct ReadmeTests {
         defer { try? FileManager.default.removeItem(at: folder) }
         var output: [String] = []
         try await Sample.greet(folder.path) { output.append($0) }
-        #expect(output == ["bob received: hello"])
+        #expect(output == ["bob is too late; sold: [12]"])
     }
 
     @Test("its program is the one that was compiled")
