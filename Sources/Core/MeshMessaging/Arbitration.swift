@@ -178,7 +178,7 @@ final class Arbitration {
                 continue
             }
             unansweredAt = state.log.head
-            if state.leadMode == .none {
+            if state.leadMode == .none || state.log.machine != nil {
                 answer(move, .failure(.noArbiter))
                 continue
             }

@@ -172,7 +172,7 @@ public enum MoveDecision: Hashable, Sendable {
 public enum ArbiterError: Error, Hashable, Sendable {
     /// The arbiter refused it for this reason; empty if it did while this node was away.
     case refused(String)
-    /// The session has no lead who could decide.
+    /// The session has no lead who could decide, or its log belongs to a state machine.
     case noArbiter
     /// The move has more bytes than its limit.
     case tooLarge(size: Int, limit: Int)
@@ -190,7 +190,7 @@ extension ArbiterError: CustomStringConvertible {
         switch self {
         case .refused(""): "the move was refused while this node was away"
         case .refused(let reason): "the move was refused: \(reason)"
-        case .noArbiter: "the session has no lead to decide the move"
+        case .noArbiter: "the session has no lead to decide the move, or has a state machine"
         case .tooLarge(let size, let limit):
             "the move is too large: \(size) bytes, the limit is \(limit)"
         case .timedOut:

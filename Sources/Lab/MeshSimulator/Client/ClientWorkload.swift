@@ -39,6 +39,8 @@ struct ClientWorkload {
         case 6:
             participant.publish()
             return "publish a latest value"
+        case 7..<10 where session.id != permanent && session.id.words.0.isMultiple(of: 2):
+            return useMachine(of: session)
         case 7:
             let draft = LogDraft(number: records.takeNumber(), payload: [1])
             calls.submit(draw.happens(0.7) ? .append(draft) : .takeLead, in: session.id)
@@ -53,6 +55,29 @@ struct ClientWorkload {
             return "fast message \(records.lastNumber)"
         default: return send(as: participant, in: session)
         }
+    }
+
+    private mutating func useMachine(of session: RoomSession) -> String {
+        guard let machine = session.log.machine, draw.happens(0.8) else {
+            let snapshot = MachineSnapshot(
+                name: "load",
+                version: 1,
+                mark: session.log.head,
+                bytes: [1]
+            )
+            calls.submit(
+                .saveSnapshot(snapshot, replacing: session.log.machine?.savedAt ?? .zero),
+                in: session.id
+            )
+            return "save a state machine's snapshot"
+        }
+        let batch = CommandBatch(
+            writer: process.tag,
+            previous: machine.writers[process.tag],
+            payloads: [[1], [2]]
+        )
+        calls.submit(.appendCommands(batch), in: session.id)
+        return "append commands"
     }
 
     private mutating func startSession() -> String {
