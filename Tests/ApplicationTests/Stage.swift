@@ -19,7 +19,7 @@ final class Stage {
             try await add(isDurable: isDurable)
             try await run(index) { _ in }
         }
-        await advance(2)
+        await advance(0.1)
     }
 
     func add(isDurable: Bool = false) async throws {

@@ -203,6 +203,7 @@ package struct Engine: ~Copyable {
         advanceMembership(to: now)
         advanceDismissal(now: now)
         advanceUpkeep(to: now)
+        supportNextLevel(now: now)
         raiseLevel(now: now)
         // At level 0, a move that this node cannot decide arrives without a change of the room.
         let mayHoldMove: Bool = configuration.declinesHosting && observer.seen.level == .base

@@ -42,6 +42,16 @@ extension Engine {
         levels.didPropose(next, in: view.epoch)
     }
 
+    /// Sends the leader what it needs to raise the level, because the periodic exchange takes a second for each member.
+    mutating func supportNextLevel(now: Instant) {
+        guard configuration.features.level > observer.seen.level, consensus?.role == .member,
+            let view, let leader = view.leader, let roster,
+            links.allSatisfy({ $0.supportedLevel > observer.seen.level }),
+            levels.shouldReport(roster: roster.digest, in: view.epoch, now: now)
+        else { return }
+        endpoint.sendControl(machine: .rosterDigest, roster.digest.bytes, to: leader.nodeID)
+    }
+
     /// Returns whether the room has the level that a type of command needs, or is about to get it.
     mutating func reachLevel(forCommandType type: UInt16, now: Instant) -> Bool {
         let needed: FeatureLevel = FeatureLevel(ofCommandType: type)

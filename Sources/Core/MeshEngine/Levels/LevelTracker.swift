@@ -34,6 +34,17 @@ struct LevelTracker: Sendable {
     private var rosters: [NodeID: Digest] = [:]
     /// The level that this node has put into that view's log.
     private var proposed: FeatureLevel = .base
+    /// The last roster digest that this node has sent to a leader.
+    private var report: (digest: Digest, view: Epoch, repeatAt: Instant)?
+
+    /// Returns whether the leader needs this node's digest; it is repeated, because its frame may be lost.
+    mutating func shouldReport(roster digest: Digest, in epoch: Epoch, now: Instant) -> Bool {
+        if let report, report.digest == digest, report.view == epoch, now < report.repeatAt {
+            return false
+        }
+        report = (digest, epoch, now + .milliseconds(250))
+        return true
+    }
 
     mutating func note(roster digest: Digest, of peer: NodeID, in epoch: Epoch) {
         enter(epoch)
