@@ -80,6 +80,13 @@ def test_a_send_does_not_wait_for_the_previous_run(mesh):
         assert [run(node, "send") for _ in range(3)] == ["sent"] * 3
 
 
+def test_a_send_does_not_wait_for_a_run_that_crashed(mesh):
+    for node in mesh.start("ada", "bob"):
+        run(node, "crash")
+        # A send that begins before the node has noticed the crash reports that recipient.
+        assert run(node, "send").endswith(("sent", "(left the session)"))
+
+
 def test_a_typed_channel_talks_to_python(mesh):
     ada, bob = mesh.start("ada", "bob")
     with bob.subscribe("orders", session="game") as inbox, ThreadPoolExecutor(1) as pool:

@@ -39,6 +39,7 @@ enum RoomProgram {
             // The deadline is shorter than the time for which an absent participant keeps its place.
             try await session.send([1], deadline: .seconds(20))
             return "sent"
+        case "crash": _exit(0)
         case "double":
             let channel = session.channel("orders", of: Order.self, encoding: .json)
             let orders = await channel.messages()

@@ -15,6 +15,11 @@ extension Node {
 
     func isConnected(to node: NodeID) -> Bool { driver.engine.isConnected(to: node) }
 
+    /// Makes a node that the program did not start itself leave the room when the program exits.
+    nonisolated func stopAtExit() {
+        ExitHandler.set(on: executor) { [weak self] in await self?.stop() }
+    }
+
     /// Asks this node's programs to leave the room, and waits until they have.
     func dismissPrograms() async {
         guard !driver.engine.connectedPrograms.isEmpty else { return }

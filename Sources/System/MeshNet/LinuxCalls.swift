@@ -163,6 +163,10 @@ func readBytes(_ descriptor: Int32, limit: Int, appendingTo bytes: inout [UInt8]
 /// Lets a thread run that waits for this one's processor.
 package func yieldProcessor() { sched_yield() }
 
+func sleepThread(microseconds: UInt32) { usleep(microseconds) }
+func currentProcess() -> Int32 { getpid() }
+func callAtExit(_ function: @escaping @convention(c) () -> Void) { atexit(function) }
+
 /// Writes bytes to a socket; answers how many it took or a negated `errno`.
 func writeBytes(_ descriptor: Int32, _ bytes: ArraySlice<UInt8>) -> Int {
     guard !bytes.isEmpty else { return 0 }

@@ -21,6 +21,7 @@ extension Conversation {
             return try await room(of: other, orNew: name)
         }
         let room = try await room(of: node, orNew: name)
+        if self === Self.process { node.stopAtExit() }
         await use(node)
         if let membership { Task { await follow(membership) } }
         return room

@@ -167,6 +167,7 @@ public final class Conversation: Sendable {
                     let membership = try await LocalRoom.enter()
                     let node = membership.node
                     guard state.withLock({ $0.node == nil }) else { return await node.stop() }
+                    node.stopAtExit()
                     await use(node)
                     return await follow(membership)
                 } catch {
