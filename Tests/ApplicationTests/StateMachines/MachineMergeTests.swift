@@ -30,6 +30,22 @@ struct MachineMergeTests {
         )
     }
 
+    @Test("a side without a disk confirms no command of a stored machine")
+    func sideWithoutDisk() async throws {
+        let stage = try await Stage(1, isDurable: true)
+        try await stage.add()
+        let accounts = try await stage.replicas(Account())
+        await stage.isolate(1, waiting: 0)
+        for mayApply in [true, false] {
+            let error = try await stage.failure {
+                try await accounts[1].submit(.add(1), within: .seconds(3))
+            }
+            #expect(error?.mayTakeEffect == mayApply)
+        }
+        try await stage.heal()
+        #expect(try await stage.wait { try await accounts[1].submit(.add(10)) } == 11)
+    }
+
     @Test("a refusal on the losing side is not applied later")
     func refusal() async throws {
         let stage = try await Stage(3)

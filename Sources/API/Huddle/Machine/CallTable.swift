@@ -89,11 +89,11 @@ struct CallTable<State: ReplicableState> {
     }
 
     /// Answers the batch in flight, which is now in the log.
-    mutating func commitBatch(mayMerge: Bool) {
+    mutating func commitBatch(in view: LogView) {
         for call in exchange(&sent, with: []) {
             // A merge would apply a refused command again, and it might then succeed.
             let isRefused: Bool = if case .failure? = call.outcome { true } else { false }
-            if mayMerge, isRefused || call.request.requiresPrimary {
+            if view.lacksDisk || view.mayMerge && (isRefused || call.request.requiresPrimary) {
                 provisional.append(call)
             } else {
                 Self.answer(call)

@@ -128,9 +128,10 @@ actor MachineDriver<State: ReplicableState> {
             await port.pause()
             let now: Instant = port.node.instant
             let reason: String =
-                view.isPrimary
-                ? "the room did not respond in time"
-                : "the room's primary side was not reached in time"
+                if view.lacksDisk { "no durable member was reached in time" } else if view.isPrimary
+                { "the room did not respond in time" } else {
+                    "the room's primary side was not reached in time"
+                }
             calls.fail(with: .unresponsive(reason)) { $0.deadline <= now }
         case .rejoin:
             do { try await port.node.joinSession(port.session) } catch {
@@ -149,7 +150,7 @@ actor MachineDriver<State: ReplicableState> {
         do {
             try await append(batch)
             written = CommandID(writer: batch.writer, number: batch.last)
-            calls.commitBatch(mayMerge: view.mayMerge)
+            calls.commitBatch(in: view)
             startJobs()
             await saveSnapshotIfDue()
         } catch {

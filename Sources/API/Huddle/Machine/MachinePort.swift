@@ -11,6 +11,8 @@ struct LogView: Sendable {
     /// The room's view, if it takes commands.
     let epoch: Epoch?
     let isPrimary: Bool
+    /// Whether the session is stored, but this side would lose new commands in a crash.
+    let lacksDisk: Bool
     /// Whether a merge may reorder committed entries.
     let mayMerge: Bool
     /// Why the node is not a participant.
@@ -19,7 +21,8 @@ struct LogView: Sendable {
     /// Whether a replica has nothing to do, as after a write of a value.
     func isSame(as other: LogView) -> Bool {
         log.head == other.log.head && log.machine == other.log.machine && epoch == other.epoch
-            && isPrimary == other.isPrimary && absence == other.absence
+            && isPrimary == other.isPrimary && lacksDisk == other.lacksDisk
+            && absence == other.absence
     }
 }
 
@@ -113,13 +116,16 @@ extension Node {
 
     fileprivate func logView(of session: SessionKey) -> LogView? {
         guard !isStopped, let state = state(of: session) else { return nil }
-        let view: ViewSummary? = stay.view?.isUsable == true ? stay.view : nil
+        let lacksDisk: Bool =
+            state.lifetime == .stored && stay.view?.members.contains(where: \.isDurable) != true
+        let view: ViewSummary? = stay.view?.isUsable == true && !lacksDisk ? stay.view : nil
         let isJoined: Bool = state.participant(of: driver.engine.process) != nil
         return LogView(
             serial: takeRequest(),
             log: state.log,
             epoch: view?.epoch,
             isPrimary: view?.isPrimary == true,
+            lacksDisk: lacksDisk,
             mayMerge: driver.engine.policy == .available,
             absence: isJoined ? nil : registry[session].invalidation ?? .left
         )
