@@ -15,6 +15,7 @@ struct MachineCounter: Counter {
             for await reversal in seats.reversals() {
                 if let sale = reversal.command {
                     books.refunded.insert(sale.buyer)
+                    books.refused.append(sale)
                 } else {
                     books.complaints.append(reversal.reason)
                 }

@@ -5,12 +5,15 @@ import MeshWire
 struct LogFollower<State: ReplicableState> {
     private let store: ReplicaStore<State>
     private var previous: LogMachine?
+    /// The reversals of this branch. They wait for the primary side, because another merge applies their commands again.
+    private var unannounced: [ReversalLedger.Entry] = []
 
     init(_ store: ReplicaStore<State>) { self.store = store }
 
     /// Returns the results of the new commands, and whether the state was rebuilt, which voids earlier results.
     mutating func follow(
-        _ log: OrderedLog
+        _ log: OrderedLog,
+        isPrimary: Bool
     ) throws(HuddleError) -> (effects: StateReplica<State>.Effects, isRebuilt: Bool) {
         guard let machine = log.machine else {
             throw log.isUnused ? .participationEnded : .otherMachine(nil)
@@ -25,30 +28,25 @@ struct LogFollower<State: ReplicableState> {
         var effects = StateReplica<State>.Effects()
         if isRebuilt {
             var replica = try StateReplica<State>(restoring: machine.snapshot)
-            for entry in replica.ledger.entries { store.announce(entry) }
+            unannounced = replica.ledger.entries
             effects = try replica.advance(in: log)
             store.replace(with: replica)
         } else {
             if mark != log.head { effects = try store.advance(in: log) }
             if hasNewSnapshot { try compare(with: machine.snapshot, in: log) }
         }
-        for entry in effects.reversals { store.announce(entry) }
-        for loss in machine.losses where previous?.losses.contains(loss) != true {
-            announceLoss(of: loss.count, id: Revision(loss.merge).description)
+        unannounced += effects.reversals
+        for loss in machine.losses where isRebuilt || previous?.losses.contains(loss) != true {
+            unannounced.append(.loss(of: loss.count, id: Revision(loss.merge).description))
+        }
+        if isPrimary {
+            for entry in exchange(&unannounced, with: []) { store.announce(entry) }
+        } else if hasNewSnapshot, !isRebuilt {
+            // A side that never reaches the primary must not collect them without bound.
+            ReversalLedger.summarize(&unannounced)
         }
         previous = machine
         return (effects, isRebuilt)
-    }
-
-    func announceLoss(of count: UInt32, id: String) {
-        store.announce(
-            .init(
-                id: id,
-                command: nil,
-                count: count,
-                reason: "commands from the losing side of a partition could not be recovered"
-            )
-        )
     }
 
     /// Checks that a late joiner would get this replica's state.

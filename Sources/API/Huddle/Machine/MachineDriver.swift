@@ -69,7 +69,7 @@ actor MachineDriver<State: ReplicableState> {
         guard failure == nil, next.serial >= view.serial else { return }
         view = next
         do {
-            let (effects, isRebuilt) = try follower.follow(next.log)
+            let (effects, isRebuilt) = try follower.follow(next.log, isPrimary: next.isPrimary)
             calls.record(effects.results, replacingAll: isRebuilt)
         } catch {
             return stop(with: error)
@@ -77,10 +77,8 @@ actor MachineDriver<State: ReplicableState> {
         if let writers = next.log.machine?.writers, writers[written.writer] < written.number {
             // Unless the writer was evicted, its branch was dropped without a merge.
             if !writers.mayHaveEvicted(written.writer) {
-                follower.announceLoss(
-                    of: UInt32(clamping: written.number - writers[written.writer]),
-                    id: "\(written.writer)"
-                )
+                let count = UInt32(clamping: written.number - writers[written.writer])
+                store.announce(.loss(of: count, id: "\(written.writer)"))
             }
             replaceWriter()
         }

@@ -8,10 +8,19 @@ import MeshWire
 struct ReversalLedger: Codable, Sendable {
     struct Entry: Codable, Sendable {
         let id: String
-        /// `nil` in the entry that stands for all older ones.
+        /// `nil` in an entry that only counts commands.
         let command: Data?
         let count: UInt32
         let reason: String
+
+        static func loss(of count: UInt32, id: String) -> Entry {
+            Entry(
+                id: id,
+                command: nil,
+                count: count,
+                reason: "commands from the losing side of a partition could not be recovered"
+            )
+        }
     }
 
     /// Which of a writer's newest commands were refused; bit N stands for the number `newest` − N.
@@ -67,21 +76,28 @@ struct ReversalLedger: Codable, Sendable {
             reason: SafeText.clean(reason, toBytes: SessionLimits.noteBytes)
         )
         entries.append(entry)
-        while entries.count > 1, isOverfull {
-            // The summary takes the newer ID, so a program that has seen that entry skips it.
-            entries[1] = Entry(
-                id: entries[1].id,
-                command: nil,
-                count: entries[0].count &+ entries[1].count,
-                reason: Self.unlistedReason
-            )
-            entries.removeFirst()
-        }
+        Self.summarize(&entries)
         return entry
     }
 
-    private var isOverfull: Bool {
-        entries.count > Self.entryLimit + 1
-            || entries.reduce(0) { $0 + ($1.command?.count ?? 0) } > Self.byteLimit
+    /// Replaces the oldest entries beyond the limits with one that counts them.
+    static func summarize(_ entries: inout [Entry]) {
+        var bytes: Int = entries.reduce(0) { $0 + ($1.command?.count ?? 0) }
+        var dropped: Int = 0
+        var count: UInt32 = 0
+        while entries.count - dropped > entryLimit || bytes > byteLimit {
+            bytes -= entries[dropped].command?.count ?? 0
+            count &+= entries[dropped].count
+            dropped += 1
+        }
+        guard dropped > 0 else { return }
+        // The summary takes the newest ID, so a program that has seen that entry skips it.
+        let summary = Entry(
+            id: entries[dropped - 1].id,
+            command: nil,
+            count: count,
+            reason: unlistedReason
+        )
+        entries.replaceSubrange(..<dropped, with: [summary])
     }
 }
