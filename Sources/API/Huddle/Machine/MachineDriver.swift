@@ -143,6 +143,10 @@ actor MachineDriver<State: ReplicableState> {
 
     private func writeNextBatch() async {
         await saveSnapshotIfDue()
+        // Older replicas must stop before they misread a command of this version.
+        guard view.log.machine?.snapshot.version == State.machineVersion || obstacle != nil else {
+            return await port.pause()
+        }
         if !view.isPrimary, let current = try? await port.view() { adopt(current) }
         guard isNeeded(.write), let batch = takeBatch() else { return }
         do {
@@ -235,7 +239,6 @@ actor MachineDriver<State: ReplicableState> {
             return
         }
         obstacle = nil
-        // Older replicas must stop before they misread a command of this version.
         guard
             machine.snapshot.version < State.machineVersion
                 || SnapshotSchedule.isDue(in: view, for: written.writer)
