@@ -37,9 +37,11 @@ extension HuddleError {
         switch failure {
         case .notJoined: self = .noRoom
         case .refused(.suspended(let have, let need)):
+            let reason: String =
+                have < need ? "\(have) of \(need) required" : "they have not formed a majority yet"
             self.init(
                 .suspended,
-                "too few room members are reachable: \(have) of \(need) required",
+                "too few room members are reachable: \(reason)",
                 hint: "reconnect the members that were running last, or call Room.adoptPrimary() "
                     + "if they are gone for good",
                 commandHint:
