@@ -33,6 +33,7 @@ final class OfficeDay {
     func run(machines: Int, under schedule: [ScheduledFault]) async throws {
         do {
             try await trade(machines: machines, under: schedule)
+            try await passNight()
         } catch {
             await close()
             throw error
@@ -75,6 +76,20 @@ final class OfficeDay {
         try await simulation.settle(within: .seconds(10))
         if policy != .available { books.guaranteed += books.confirmed }
         try books.audit(counters.values.map(\.owners))
+    }
+
+    /// The power fails while no counter is busy, so nothing may be lost under either policy.
+    private func passNight() async throws {
+        let machines = simulation.participants.filter { !$0.isGone }
+        for machine in machines { await machine.cutPower() }
+        var restarted: [SimulatedParticipant] = []
+        for machine in machines { restarted.append(try await simulation.restart(machine)) }
+        try await simulation.settle(within: .seconds(60))
+        let counter = try await restarted[0].run { [first = restarted[0]] in
+            try await self.makeCounter(on: first)
+        }
+        await simulation.advance(by: .milliseconds(100))
+        try books.audit([counter.owners] + counters.values.map(\.owners))
     }
 
     private func close() async {
