@@ -35,7 +35,9 @@ public struct HuddleError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let suspended = Kind(code: "suspended")
         /// Only the room's primary side may do this, and this is another side of a split.
         public static let notPrimary = Kind(code: "notPrimary")
-        /// The call was cancelled. It had no effect unless ``HuddleError/mayTakeEffect`` is set.
+        /// The call was cancelled.
+        ///
+        /// It had no effect unless ``HuddleError/mayTakeEffect`` is set.
         public static let cancelled = Kind(code: "cancelled")
         /// 64 invitations are open already.
         public static let tooManyInvites = Kind(code: "tooManyInvites")

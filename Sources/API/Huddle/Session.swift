@@ -89,7 +89,9 @@ public final class Session: Identifiable, Sendable {
         await node.withHub(of: key) { hub, _ in hub.observers.participants.subscribe() }
     }
 
-    /// Returns the present ``participants`` and then each newer list, until the session ends. A slow reader skips lists.
+    /// Returns the present ``participants`` and then each newer list, until the session ends.
+    ///
+    /// A slow reader skips lists.
     public func participantLists() async -> MailboxSequence<[Participant]> {
         await node.withHub(of: key) { hub, node in
             hub.observers.participantLists.subscribe(

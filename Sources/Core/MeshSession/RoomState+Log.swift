@@ -2,7 +2,9 @@ package import MeshWire
 
 extension RoomSession {
     /// The participant that decides moves: the lead, or while that is away the present one that joined
-    /// first; `nil` in a session without a lead. Those that decline the role come last.
+    /// first; `nil` in a session without a lead.
+    ///
+    /// Those that decline the role come last.
     package var arbiter: ParticipantID? {
         guard let lead else { return nil }
         let holder: Participant? = participant(lead).flatMap { $0.isPresent ? $0 : nil }

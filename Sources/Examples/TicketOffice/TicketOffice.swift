@@ -1,7 +1,9 @@
 import Foundation
 import Huddle
 
-/// A counter of a ticket office. Run one beside `huddle up` on each machine, and type "12 ada" or "list".
+/// A counter of a ticket office.
+///
+/// Run one beside `huddle up` on each machine, and type "12 ada" or "list".
 ///
 /// Its fault test is `Tests/ApplicationTests/TicketOffice`.
 @main

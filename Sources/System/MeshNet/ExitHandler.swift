@@ -13,7 +13,9 @@ package enum ExitHandler {
     private static let work: Mutex<Work?> = Mutex(nil)
     private static let isDone: Atomic<Bool> = Atomic(false)
 
-    /// Replaces the work. It needs an executor with its own thread, because the exit blocks the calling one.
+    /// Replaces the work.
+    ///
+    /// It needs an executor with its own thread, because the exit blocks the calling one.
     package static func set(
         on executor: any TaskExecutor,
         _ body: @escaping @Sendable () async -> Void

@@ -14,7 +14,9 @@ final class ArbiterCounter: Counter {
 
     private struct Ticket: Codable {
         let sale: Seats.Sale
-        /// What the arbiter saw. A counter starts from it after a gap, and otherwise compares.
+        /// What the arbiter saw.
+        ///
+        /// A counter starts from it after a gap, and otherwise compares.
         let before: [Int: String]
     }
 

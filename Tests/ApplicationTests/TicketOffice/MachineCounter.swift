@@ -2,7 +2,9 @@ import Huddle
 
 @testable import TicketOffice
 
-/// The example's state machine. Every fourth seat is sold only on the primary side.
+/// The example's state machine.
+///
+/// Every fourth seat is sold only on the primary side.
 @MainActor
 struct MachineCounter: Counter {
     private let seats: Replicated<Seats>

@@ -5,7 +5,9 @@ import MeshWire
 struct LogFollower<State: ReplicableState> {
     private let store: ReplicaStore<State>
     private var previous: LogMachine?
-    /// The reversals of this branch. They wait for the primary side, because another merge applies their commands again.
+    /// The reversals of this branch.
+    ///
+    /// They wait for the primary side, because another merge applies their commands again.
     private var unannounced: [ReversalLedger.Entry] = []
 
     init(_ store: ReplicaStore<State>) { self.store = store }

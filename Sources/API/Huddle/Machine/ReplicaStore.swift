@@ -4,7 +4,9 @@ import MeshWire
 import Observation
 import Synchronization
 
-/// Holds a replica for readers on any thread, and tells them of its changes. Only the driver changes it.
+/// Holds a replica for readers on any thread, and tells them of its changes.
+///
+/// Only the driver changes it.
 final class ReplicaStore<State: ReplicableState>: Observable, Sendable {
     private struct Contents {
         var replica: StateReplica<State>

@@ -28,10 +28,14 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
 
     deinit { Task { [driver] in await driver.stop(with: .cancelled) } }
 
-    /// The local state, which includes each command whose `submit` has returned here. It is observable.
+    /// The local state, which includes each command whose `submit` has returned here.
+    ///
+    /// It is observable.
     public var state: State { store.state }
 
-    /// Why the replica has stopped, or `nil` while it runs. It is observable.
+    /// Why the replica has stopped, or `nil` while it runs.
+    ///
+    /// It is observable.
     public var failure: HuddleError? { store.failure }
 
     /// Returns a state with every command that this side of the room had committed before the call.
@@ -42,7 +46,9 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
         return state
     }
 
-    /// Returns the present state and then each newer one, until the replica stops. A slow reader skips states.
+    /// Returns the present state and then each newer one, until the replica stops.
+    ///
+    /// A slow reader skips states.
     public func states() -> MailboxSequence<State> { store.states().retaining(self) }
 
     /// Returns the recent commands that merges have undone and then each new one, whoever submitted them.

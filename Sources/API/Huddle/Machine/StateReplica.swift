@@ -1,7 +1,9 @@
 import FoundationEssentials
 import MeshSession
 
-/// An application's state after some entries of a log. It does no I/O.
+/// An application's state after some entries of a log.
+///
+/// It does no I/O.
 struct StateReplica<State: ReplicableState>: Sendable {
     /// What applying some entries gave.
     struct Effects: Sendable {

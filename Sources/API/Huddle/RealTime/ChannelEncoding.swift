@@ -5,7 +5,9 @@ import MessageCoding
 public struct ChannelEncoding: Hashable, Sendable {
     /// A compact subset of CBOR.
     public static let binary: ChannelEncoding = ChannelEncoding(isJSON: false)
-    /// JSON, for programs in other languages. A `Date` is the seconds since 1970, and `Data` is Base64.
+    /// JSON, for programs in other languages.
+    ///
+    /// A `Date` is the seconds since 1970, and `Data` is Base64.
     public static let json: ChannelEncoding = ChannelEncoding(isJSON: true)
 
     private let isJSON: Bool

@@ -457,7 +457,9 @@ extension RoomSession {
 }
 
 extension Conflict {
-    /// The losing sides that `state` does not list. Deletions are all equal, so each matches once.
+    /// The losing sides that `state` does not list.
+    ///
+    /// Deletions are all equal, so each matches once.
     fileprivate func sides(notIn state: RoomState?) -> [Side] {
         var sides: [Side] = lost
         for known in state?.conflicts.conflict(session, subject, key)?.lost ?? [] {
