@@ -25,6 +25,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             seed: scenario.seed,
             isOpen: true,
             retention: scenario.retention,
+            level: scenario.featureLevel,
             now: now
         )
     }

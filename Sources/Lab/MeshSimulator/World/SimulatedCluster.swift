@@ -158,6 +158,7 @@ extension SimulatedCluster where Process == EngineProcess {
         seed: UInt64,
         isOpen: Bool,
         retention: RetentionLimits = .standard,
+        level: FeatureLevel = .current,
         now: Instant
     ) -> EngineProcess {
         EngineProcess(
@@ -169,7 +170,8 @@ extension SimulatedCluster where Process == EngineProcess {
             isOpen: isOpen,
             verifier: signatures,
             retention: retention,
-            features: upgraded.contains(life.node) ? .next : .current,
+            features: upgraded.contains(life.node)
+                ? .next : FeatureSet(level: level, renumbering: nil),
             now: now
         )
     }
