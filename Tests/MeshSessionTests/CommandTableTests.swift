@@ -38,6 +38,41 @@ import Testing
             .refused(.notLeader),
             .refused(.notExpired)
         ),
+        row(
+            .acceptMove(
+                LogDraft(number: 1, answers: MoveID(participant: .zero, number: 1), payload: []),
+                DecisionBasis(.start, allowsAppends: false)
+            ),
+            .refused(.notJoined),
+            .steward,
+            .refused(.noSuchParticipant(.zero))
+        ),
+        row(
+            .rejectMove(
+                MoveID(participant: .zero, number: 1),
+                note: "no",
+                DecisionBasis(.start, allowsAppends: false)
+            ),
+            .refused(.notJoined),
+            .steward,
+            .refused(.noSuchParticipant(.zero))
+        ),
+        row(.declineHosting, .refused(.notJoined), .accepted, .accepted),
+        row(
+            .appendCommands(CommandBatch(writer: 1, previous: 0, payloads: [[1]])),
+            .refused(.notJoined),
+            .refused(.wrongKind),
+            .refused(.wrongKind)
+        ),
+        row(
+            .saveSnapshot(
+                MachineSnapshot(name: "m", version: 1, mark: .start, bytes: []),
+                replacing: .zero
+            ),
+            .refused(.notJoined),
+            .accepted,
+            .accepted
+        ),
         row(.leave, .refused(.notJoined), .accepted, .accepted),
         row(
             .expire(.zero),
@@ -109,16 +144,33 @@ import Testing
             .accepted,
             .accepted
         ),
-        row(.putEphemeral(key: "k", expected: .absent, value: []), .refused(.notJoined), .accepted, .accepted),
+        row(
+            .putEphemeral(key: "k", expected: .absent, value: []),
+            .refused(.notJoined),
+            .accepted,
+            .accepted
+        ),
         row(
             .removeEphemeral(owner: .zero, key: ""),
             .refused(.noSuchParticipant(.zero)),
             .refused(.noSuchParticipant(.zero)),
             .refused(.noSuchParticipant(.zero))
         ),
-        row(.requestLock(name: "k", number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
+        row(
+            .requestLock(name: "k", number: 1),
+            noSession: .accepted,
+            .accepted,
+            .accepted,
+            .accepted
+        ),
         row(.releaseLock(number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
-        row(.expireLocks(absentSince: .zero), noSession: .refused(.notLeader), .refused(.notLeader), .refused(.notLeader), .accepted),
+        row(
+            .expireLocks(absentSince: .zero),
+            noSession: .refused(.notLeader),
+            .refused(.notLeader),
+            .refused(.notLeader),
+            .accepted
+        ),
         row(
             .raiseLevel(.base, view: Bench().last.epoch),
             noSession: .refused(.notLeader),
@@ -156,6 +208,8 @@ import Testing
     func table(row: Row) throws {
         for phase in Phase.allCases {
             var bench = Bench()
+            let level = FeatureLevel(ofCommandType: row.command.type.rawValue)
+            if level > .base { bench.apply(.raiseLevel(level, view: bench.last.epoch)) }
             var origin = Bench.b
             if phase != .noSession {
                 bench.apply(.startSession(SessionBlueprint(activity: .chess)), by: Bench.a)
