@@ -53,13 +53,14 @@ final class EngineWorld {
         seed: UInt64 = 1,
         delay: Duration = .milliseconds(1),
         person: Identity? = nil,
-        isDurable: Bool = false
+        isDurable: Bool = false,
+        features: FeatureSet = .current
     ) {
         self.person = person
         self.isDurable = isDurable
         network = VirtualNetwork(seed: seed, start: .zero + .seconds(1), isOrdered: true)
         network.latency = delay
-        for number in 0..<count { addNode(number, seed: seed) }
+        for number in 0..<count { addNode(number, seed: seed, features: features) }
     }
 
     func addNode(_ number: Int, seed: UInt64, features: FeatureSet = .current) {
@@ -188,9 +189,15 @@ extension EngineWorld {
     static func room(
         _ count: Int,
         person: Identity? = nil,
-        isDurable: Bool = false
+        isDurable: Bool = false,
+        features: FeatureSet = .current
     ) throws -> EngineWorld {
-        let world = EngineWorld(nodes: count, person: person, isDurable: isDurable)
+        let world = EngineWorld(
+            nodes: count,
+            person: person,
+            isDurable: isDurable,
+            features: features
+        )
         world.command(0, .createRoom(1, name: "den"))
         #expect(world.run { world.joined(0, 1) })
         for index in 1..<count {

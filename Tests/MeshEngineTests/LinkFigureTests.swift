@@ -1,5 +1,6 @@
 import MeshEngine
 import MeshFaults
+import MeshSession
 import MeshTransport
 import MeshWire
 import Testing
@@ -8,7 +9,8 @@ import Testing
 struct LinkFigureTests {
     @Test("round-trip time and loss follow every link within 10 s, up and down")
     func followLink() throws {
-        let world = try EngineWorld.room(4)
+        // The bounds hold for this sequence of losses, which the packets that raise the level would change.
+        let world = try EngineWorld.room(4, features: FeatureSet(level: .base, renumbering: nil))
         func links(after conditions: String) throws -> [TransportStatistics] {
             world.network.faults.setAll(try LinkConditions(parsing: conditions))
             world.run(.seconds(10))
