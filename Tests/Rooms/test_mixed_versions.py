@@ -155,7 +155,7 @@ def test_only_a_room_at_level_0_admits_the_released_program(tmp_path, level):
         mesh.wait_until(lambda: ada.status()["room"]["featureLevel"] == level)
         if level == 0:
             mesh.start("cy")
-            Workload(mesh, "available", tmp_path).exchange(mesh.nodes[1:])
+            Workload(mesh, "available", tmp_path).exchange(mesh.nodes)
         else:
             with pytest.raises(huddle.HuddleError, match=r"needs Huddle 1\.1"):
                 mesh.start("cy")
