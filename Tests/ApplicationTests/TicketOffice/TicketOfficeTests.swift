@@ -42,4 +42,22 @@ struct TicketOfficeTests {
     func arbiter(seed: UInt64, policy: PartitionPolicy) async throws {
         try await check(.arbiter, policy: policy, seed: seed)
     }
+
+    @Test("a restarted member that meets an outdated leader does not go on without a majority")
+    func outdatedLeader() async throws {
+        let schedule: [ScheduledFault] = [
+            .init(
+                kind: .partition,
+                start: .milliseconds(2145),
+                length: .milliseconds(3607),
+                nodes: [0]
+            ),
+            .init(kind: .kill, start: .milliseconds(2684), length: .milliseconds(3311), nodes: [3]),
+            .init(kind: .kill, start: .milliseconds(4967), length: .milliseconds(1158), nodes: [1]),
+        ]
+        try await OfficeDay(.stateMachine, policy: .majority, seed: 508_686_173).run(
+            machines: 4,
+            under: schedule
+        )
+    }
 }

@@ -95,6 +95,8 @@ struct CatchUp: Sendable {
             progressAt = context.now
             let applied: UInt64 = context.log.replica.applied.index
             if target == nil, index < max(applied, protected.index) {
+                // The leader of an earlier view lacks entries because it is behind, which is no reason for a branch.
+                guard mayOverwriteLog(inbound, context) else { return [decline(inbound)] }
                 return [.diverge(isFork: holdsAllCommitted(inbound, context))]
             }
             if index >= applied, let start = context.log.chain.empty(at: index) {
