@@ -68,7 +68,8 @@ final class Machine {
             try data?.write(to: transfers)
         }
         var configuration: NodeConfiguration = NodeConfiguration(name: name, places: places)
-        (configuration.servesClients, configuration.remembersOffers) = (true, true)
+        configuration.servesClients = true
+        configuration.remembersOffers = true
         let host: SimulatedHost = try await SimulatedHost(
             configuration,
             index: index,

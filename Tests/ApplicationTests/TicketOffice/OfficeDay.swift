@@ -15,6 +15,7 @@ final class OfficeDay {
 
     private let form: Form
     private let policy: PartitionPolicy
+    private let disks: Int
     private let simulation: Simulation
     private let books = Books()
     private var random: SeededGenerator
@@ -23,7 +24,9 @@ final class OfficeDay {
     private var customers = 0
     private var isOpen = true
 
-    init(_ form: Form, policy: PartitionPolicy, seed: UInt64) {
+    /// Only the first `disks` machines are durable members.
+    init(_ form: Form, policy: PartitionPolicy, seed: UInt64, disks: Int = .max) {
+        self.disks = disks
         self.form = form
         self.policy = policy
         simulation = Simulation(seed: seed, policy: policy)
@@ -44,7 +47,7 @@ final class OfficeDay {
     private func trade(machines: Int, under schedule: [ScheduledFault]) async throws {
         simulation.network.set(delay: .milliseconds(5), jitter: .milliseconds(2))
         for number in 0..<machines {
-            _ = try await simulation.participant("m\(number)", isDurable: true)
+            _ = try await simulation.participant("m\(number)", isDurable: number < disks)
         }
         try await simulation.settle(within: .seconds(10))
         // The last counter opens late, perhaps in a partition.

@@ -13,12 +13,17 @@ private let seeds: [UInt64] = {
 @MainActor
 @Suite("A ticket office under random faults")
 struct TicketOfficeTests {
-    private func check(_ form: OfficeDay.Form, policy: PartitionPolicy, seed: UInt64) async throws {
+    private func check(
+        _ form: OfficeDay.Form,
+        policy: PartitionPolicy,
+        seed: UInt64,
+        diskless: Int = 0
+    ) async throws {
         let machines = 3 + Int(seed % 2)
         let faults = RandomFaults(kinds: ScheduledFault.Kind.all + [.partition], count: 6)
         try await faults.check(seed: seed, nodeCount: machines, within: OfficeDay.length) {
             schedule in
-            try await OfficeDay(form, policy: policy, seed: seed).run(
+            try await OfficeDay(form, policy: policy, seed: seed, disks: machines - diskless).run(
                 machines: machines,
                 under: schedule
             )
@@ -41,6 +46,15 @@ struct TicketOfficeTests {
     )
     func arbiter(seed: UInt64, policy: PartitionPolicy) async throws {
         try await check(.arbiter, policy: policy, seed: seed)
+    }
+
+    @Test(
+        "a counter without a disk loses no sale either",
+        arguments: seeds,
+        [PartitionPolicy.available, .majority]
+    )
+    func withoutDisk(seed: UInt64, policy: PartitionPolicy) async throws {
+        try await check(.stateMachine, policy: policy, seed: seed, diskless: 1)
     }
 
     @Test("a restarted member that meets an outdated leader does not go on without a majority")

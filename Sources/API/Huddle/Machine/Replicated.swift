@@ -51,7 +51,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
     /// A slow reader skips states.
     public func states() -> MailboxSequence<State> { store.states().retaining(self) }
 
-    /// Returns the recent commands that merges have undone and then each new one, whoever submitted them.
+    /// Returns the recent commands that merges have undone and then each new one, from all replicas.
     public func reversals() -> MailboxSequence<Reversal<State.Command>> {
         store.reversals().retaining(self)
     }

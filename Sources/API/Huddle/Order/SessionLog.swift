@@ -83,7 +83,7 @@ public struct SessionLog: Sendable {
     /// ``LogEntry/index``, as does one that was away for longer than the entries are kept. A gap may hide a rollback.
     ///
     /// The sequence ends with this node's part in the session. It also ends if a merge may have rolled back entries that
-    /// are no longer kept; ``Arbiter/decide(_:)`` must then be called again. After a gap or an end, fetch the state anew.
+    /// are no longer kept; ``Arbiter/decide(_:)`` must then be called again. After a gap or an end, fetch the state again.
     public func changes() async -> MailboxSequence<LogChange> {
         await node.withHub(of: session) { hub, node in
             let confirmed: [LogChange] =
