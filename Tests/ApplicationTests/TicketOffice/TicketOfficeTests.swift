@@ -74,4 +74,65 @@ struct TicketOfficeTests {
             under: schedule
         )
     }
+
+    @Test("a member that applies late entries while it asks to rejoin does not go on alone")
+    func outdatedOffer() async throws {
+        let schedule: [ScheduledFault] = [
+            .init(
+                kind: .powerCut,
+                start: .milliseconds(1675),
+                length: .milliseconds(597),
+                nodes: [0, 1, 2]
+            ),
+            .init(
+                kind: .partition,
+                start: .milliseconds(1947),
+                length: .milliseconds(367),
+                nodes: [2]
+            ),
+            .init(kind: .kill, start: .milliseconds(5065), length: .milliseconds(1401), nodes: [2]),
+            .init(
+                kind: .link,
+                start: .milliseconds(6336),
+                length: .milliseconds(3504),
+                nodes: [0],
+                lossPercent: 40
+            ),
+            .init(
+                kind: .pause,
+                start: .milliseconds(8203),
+                length: .milliseconds(2693),
+                nodes: [2]
+            ),
+        ]
+        try await OfficeDay(.arbiter, policy: .majority, seed: 508_685_992).run(
+            machines: 3,
+            under: schedule
+        )
+    }
+
+    @Test("a former leader that is too far behind to lead lets another member do so")
+    func compactedLog() async throws {
+        let schedule: [ScheduledFault] = [
+            .init(
+                kind: .partition,
+                start: .milliseconds(3222),
+                length: .milliseconds(5832),
+                nodes: [0]
+            ),
+            .init(kind: .pause, start: .milliseconds(3251), length: .milliseconds(151), nodes: [0]),
+            .init(kind: .kill, start: .milliseconds(6191), length: .milliseconds(4837), nodes: [2]),
+            .init(
+                kind: .partition,
+                start: .milliseconds(7359),
+                length: .milliseconds(3982),
+                nodes: [0]
+            ),
+            .init(kind: .kill, start: .milliseconds(9062), length: .milliseconds(1999), nodes: [1]),
+        ]
+        try await OfficeDay(.arbiter, policy: .majority, seed: 508_686_032).run(
+            machines: 3,
+            under: schedule
+        )
+    }
 }

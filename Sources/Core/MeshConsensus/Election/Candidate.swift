@@ -12,6 +12,8 @@ struct Candidate: Sendable {
         case backOff
         /// Abandon, because all that can be reached have promised and are still too few.
         case tooFew
+        /// Abandon, because a voter has compacted entries that this process lacks, and so must lead itself.
+        case tooFarBehind
         /// Abandon, because a member still hears the leader.
         case yield
         /// A later primary view goes on without this process.
@@ -36,6 +38,8 @@ struct Candidate: Sendable {
     private var prevotes: [UInt64] = []
     /// The entries that the best promiser has and this process lacks.
     private var fetched: Log?
+    /// The promisers whose logs could not be fetched.
+    private var unusableSources: [ProcessID] = []
     private var tries: Int = 0
 
     init(_ proposal: Proposal, now: Instant) {
@@ -229,7 +233,14 @@ struct Candidate: Sendable {
     mutating func diverge(from source: ProcessID, _ context: inout Context) -> Step {
         guard proposal.endsWithQuorum(context),
             let start = context.log.chain.empty(at: context.log.commit), fetched?.base != start.base
-        else { return retry(without: [source.tag]) }
+        else {
+            // A source that was left out is asked again only if the quorum needs it.
+            if proposal.endsWithQuorum(context), unusableSources.contains(source) {
+                return .tooFarBehind
+            }
+            unusableSources.append(source)
+            return retry(without: [source.tag])
+        }
         fetched = start
         let isComplete: Bool = proposal.promises[source.tag]?.head == start.base
         return isComplete ? finish(&context) : fetch(from: source, &context)

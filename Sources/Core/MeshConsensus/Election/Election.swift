@@ -193,6 +193,13 @@ struct Election: Sendable {
             failures = min(failures + 1, 5)
             (candidate, campaignAt) = (nil, context.now + Timeout.electionBackOff * (1 << failures))
             return [.abandoned]
+        case .tooFarBehind:
+            // The voters wait for this view first, and then need time for an election of their own.
+            candidate = nil
+            campaignAt =
+                max(installDeadline(context), context.now) + Timeout.slowVote
+                + context.timeout(.rejoin)
+            return [.abandoned, .foundTooFew]
         case .yield:
             (candidate, campaignAt) = (nil, context.now + Timeout.deniedPrevote)
             return []

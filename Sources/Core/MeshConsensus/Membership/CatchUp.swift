@@ -35,6 +35,7 @@ struct CatchUp: Sendable {
     private var download: SnapshotDownload?
     private var staged: Log?
     private var stagedBase: Replica?
+    private var namesCheckpoints: Bool = true
     private var resendAt: Instant
     private var progressAt: Instant
 
@@ -97,7 +98,13 @@ struct CatchUp: Sendable {
             if target == nil, index < max(applied, protected.index) {
                 // The leader of an earlier view lacks entries because it is behind, which is no reason for a branch.
                 guard mayOverwriteLog(inbound, context) else { return [decline(inbound)] }
-                return [.diverge(isFork: holdsAllCommitted(inbound, context))]
+                guard protected == .zero, isInOneHistory(with: inbound, context) else {
+                    return [.diverge(isFork: holdsAllCommitted(inbound, context))]
+                }
+                // The offer may answer a request from before the last entries were applied. A source that
+                // really lacks them answers the next one with a snapshot, whose lineage proves the fork.
+                if exchange(&namesCheckpoints, with: false) { ask(&context) }
+                return []
             }
             if index >= applied, let start = context.log.chain.empty(at: index) {
                 return stage(start, base: nil, &context)
@@ -184,8 +191,13 @@ struct CatchUp: Sendable {
 
     /// Returns whether a message's sender is in a later view of the one history that this process is in.
     private func holdsAllCommitted(_ inbound: Inbound, _ context: Context) -> Bool {
+        inbound.epoch > context.log.epoch && isInOneHistory(with: inbound, context)
+    }
+
+    /// Returns whether majorities have formed the views of both this process and a message's sender.
+    private func isInOneHistory(with inbound: Inbound, _ context: Context) -> Bool {
         context.log.policy.isMajority && !inbound.has(MessageHeader.forced)
-            && inbound.epoch > context.log.epoch && context.view?.forced == false
+            && context.view?.forced == false
             && context.log.replica.view?.forced == false
     }
 
@@ -195,7 +207,8 @@ struct CatchUp: Sendable {
             Message.Head(index: context.log.head, hash: context.log.chain.headHash)
         ]
         let isApplied: Bool = context.log.replica.applied.index >= context.log.head
-        for state in (isApplied ? [] : [context.log.replica]) + context.log.checkpoints.reversed() {
+        let checkpoints: [Replica] = namesCheckpoints ? context.log.checkpoints.reversed() : []
+        for state in (isApplied ? [] : [context.log.replica]) + checkpoints {
             heads.append(Message.Head(index: state.applied.index, hash: state.appliedHash))
         }
         let count: Int = context.log.genesis == nil ? 0 : ConsensusLimits.heads
