@@ -275,6 +275,7 @@ public final class Session: Identifiable, Sendable {
             payloads: PayloadList(single: payload)
         )
         message.recipients = recipients.inner
+        guard key <= OutboundMessage.keyLimit else { throw .keyTooLarge }
         message.key = key
         message.latest = latest
         try await node.send(message, in: self.key.membership, until: .accepted)

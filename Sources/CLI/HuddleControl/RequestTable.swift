@@ -299,7 +299,11 @@ extension RequestFields {
         }
         let mode: DeliveryMode = lane()
         let key: UInt64 =
-            value("key", "a whole number") { $0.whole.flatMap(UInt64.init(exactly:)) } ?? 0
+            value("key", "a whole number from 0 to 2^62 - 1") {
+                $0.whole.flatMap {
+                    (0...Int64(Publication.keyLimit)).contains($0) ? UInt64($0) : nil
+                }
+            } ?? 0
         let isLatest: Bool = flag("latest") ?? false
         if mode == .unreliable, level ?? .accepted != .accepted {
             fail(.request("the fast lane confirms nothing; omit 'confirm'"))

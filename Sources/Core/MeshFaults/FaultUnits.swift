@@ -141,6 +141,7 @@ package enum FaultUnits {
 
     /// The share in percent, without a needless fraction.
     package static func percent(_ probability: Double) -> String {
+        guard (0...1).contains(probability) else { return "\(probability * 100)%" }
         // Ten digits after the point bring the same double back in all but the last bits, and show
         // no 7.000000000000001 %.
         let scaled = Double(whole(probability * 1e12)) / 1e10

@@ -15,6 +15,10 @@ package struct OutboundMessage: Sendable {
     /// The largest payload on the reliable lane.
     package static var byteLimit: Int { Limits.messageBytes - Envelope.maximumBytes }
 
+    /// The largest key of the fast lane, which sends it as a varint.
+    @inlinable
+    package static var keyLimit: UInt64 { 1 << 62 - 1 }
+
     package var session: SessionID
     package var channel: Channel
     package var payloads: PayloadList

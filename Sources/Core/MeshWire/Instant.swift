@@ -86,6 +86,8 @@ extension Duration {
         // Up to 18 s a duration is one word of attoseconds: no library call, no wide division.
         if _high == 0 { return Int64(_low / 1_000_000_000) }
         if _high == -1, _low != 0 { return -Int64((~_low &+ 1) / 1_000_000_000) }
+        // `components` traps if the seconds do not fit into 64 bits.
+        guard _high.magnitude < 1 << 40 else { return _high < 0 ? .min : .max }
         let (seconds, attoseconds) = components
         let (scaled, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
         guard !overflow else { return seconds < 0 ? .min : .max }

@@ -38,6 +38,7 @@ package struct Publication: Sendable {
     }
 
     package static var byteLimit: Int { OutboundMessage.byteLimit }
+    package static var keyLimit: UInt64 { OutboundMessage.keyLimit }
     package static var channelLimit: Int { Channel.nameLimit }
 
     package var payloads: [[UInt8]]

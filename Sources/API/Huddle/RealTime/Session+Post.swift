@@ -19,6 +19,10 @@ public enum PostError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
+extension MessengerError {
+    static var keyTooLarge: MessengerError { .encoding("a key must be below 2^62", path: "key") }
+}
+
 extension Session {
     /// The largest message that can be posted on the fast lane.
     static let fastPostLimit: Int = 16 << 10
@@ -32,7 +36,7 @@ extension Session {
     ///   - payload: At most 16 MiB less 17 bytes, or 16 KiB if `mode` is unreliable.
     ///   - channel: At most 239 bytes of UTF-8.
     ///   - mode: The lane.
-    ///   - key: If unreliable, the message is never read after a newer one with the same nonzero key.
+    ///   - key: If unreliable, the message is never read after a newer one with the same nonzero key, which is below 2⁶².
     ///   - recipients: Who gets it.
     /// - Throws: ``PostError``; nothing was queued then.
     public func post(
@@ -56,6 +60,7 @@ extension Session {
         )
         message.recipients = recipients.inner
         message.key = mode == .reliable ? 0 : key
+        guard message.key <= OutboundMessage.keyLimit else { throw .rejected(.keyTooLarge) }
         try node.sends.post(message, in: self.key.membership)
     }
 }
