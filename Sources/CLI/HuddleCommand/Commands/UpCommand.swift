@@ -6,6 +6,7 @@ import HuddleSQLite
 import MeshCrypto
 import MeshEngine
 import MeshFaults
+import MeshNet
 import MeshWire
 import MeshStore
 
@@ -114,6 +115,7 @@ enum UpCommand {
         } catch {
             throw Failure(error)
         }
+        ServerProcess.reportCrashes(on: node.loop)
         if let name = invocation.value("--name") {
             RememberedName.save(name, configuration.places)
         }

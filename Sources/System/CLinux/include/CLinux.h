@@ -39,6 +39,10 @@ int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_byt
 /// The words are as for `linux_spawn`. Unless `death_signal` is zero, the program gets it when the calling *thread* ends.
 int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
                          int64_t environment_bytes, int death_signal);
+/// Makes a fatal signal write a line with the time and the call stack to stderr before it takes its course.
+///
+/// The calling thread also gets a signal stack, so that its stack overflow is reported too.
+void linux_report_crashes(void);
 /// PR_SET_CHILD_SUBREAPER: descendants whose parents end become this process's children.
 int linux_adopt_orphans(void);
 /// Takes the status of a child that has ended (waitpid): 1, and 0 while it runs.
