@@ -27,10 +27,24 @@ final class ControlConnection {
     private var incomplete: (frame: Frame, lengths: ArraySlice<Int>)?
     private var interest: (reads: Bool, writes: Bool) = (true, false)
     private var encoder: LineEncoder = LineEncoder()
+    private var output: OutputQueue = OutputQueue()
+    /// Whether another thread is encoding the next output.
+    private var isEncoding: Bool = false
+    private let onEncoded: @Sendable ([UInt8]) -> Void
 
-    init(socket: UnixConnection, registration: LoopRegistration, loop: EventLoop, client: Client) {
-        (self.socket, self.registration) = (socket, registration)
-        (self.loop, self.client) = (loop, client)
+    /// `onEncoded` is called on another thread, and must pass its bytes to ``didEncode(_:)``.
+    init(
+        socket: UnixConnection,
+        registration: LoopRegistration,
+        loop: EventLoop,
+        client: Client,
+        onEncoded: @escaping @Sendable ([UInt8]) -> Void
+    ) {
+        self.socket = socket
+        self.registration = registration
+        self.loop = loop
+        self.client = client
+        self.onEncoded = onEncoded
     }
 
     /// Whether closing now would drop no request that has not begun.
@@ -52,7 +66,7 @@ final class ControlConnection {
                 )
                 client.assumeIsolated { $0.submit(request) }
             } catch {
-                send(line: LineEncoder.failure(error, id: frame.json["id"]))
+                write(LineEncoder.failure(error, id: frame.json["id"]))
             }
         }
     }
@@ -78,7 +92,7 @@ final class ControlConnection {
         guard line.count < ControlMessage.lineBytesMaximum, let json = try? JSON(parsing: line)
         else {
             let message: String = "each request must be one JSON object on one line"
-            send(line: LineEncoder.failure(ControlFailure("protocol", message, exit: 2)))
+            write(LineEncoder.failure(ControlFailure("protocol", message, exit: 2)))
             if String(decoding: line, as: UTF8.self).contains(#""length"#) { discardInput() }
             return
         }
@@ -87,7 +101,7 @@ final class ControlConnection {
                 Frame(line: line, json: json), try RequestTable.payloadLengths(in: json)[...]
             )
         } catch {
-            send(line: LineEncoder.failure(error, id: json["id"]))
+            write(LineEncoder.failure(error, id: json["id"]))
             discardInput()
         }
     }
@@ -101,30 +115,41 @@ final class ControlConnection {
     // MARK: Output
 
     /// Whether the kernel has taken all output.
-    var isDrained: Bool { !socket.wantsToWrite }
+    var isDrained: Bool { !socket.wantsToWrite && output.isEmpty && !isEncoding }
 
-    func send(_ output: ClientOutput) {
-        switch output {
-        case .response(let tag, let body): send(line: LineEncoder.response(body, to: tag))
-        case .failure(let tag, let failure): send(line: LineEncoder.failure(failure, id: tag.id))
-        case .event(let kind, let body): send(line: LineEncoder.event(kind, body))
+    func send(_ item: ClientOutput) {
+        switch item {
+        case .response(let tag, let listing as StoredValues):
+            for piece in LineEncoder.listing(listing.values, to: tag) {
+                output.append(piece, isBulk: true)
+            }
+            writeOutput()
+        case .response(let tag, let body):
+            let piece: OutputPiece = LineEncoder.response(body, to: tag)
+            write(piece, isBulk: !piece.isEncoded)
+        case .failure(let tag, let failure): write(LineEncoder.failure(failure, id: tag.id))
+        case .event(let kind, let body): write(LineEncoder.event(kind, body))
         case .messages(let messages, let subscription, let areAwaited):
-            didWrite(
-                socket.send(
-                    bytes: encoder.events(
-                        for: messages,
-                        subscription: subscription,
-                        areAwaited: areAwaited
-                    )
-                )
+            let bytes: [UInt8] = encoder.events(
+                for: messages,
+                subscription: subscription,
+                areAwaited: areAwaited
             )
+            write(OutputPiece(bytes), isBulk: true)
         }
     }
 
-    /// A client that is 4 MiB of lines behind loses its connection.
-    private func send(line: String) { didWrite(socket.send(line: line.utf8)) }
+    func didEncode(_ bytes: [UInt8]) {
+        assert(isEncoding)
+        isEncoding = false
+        if !socket.send(bytes: bytes) { isOver = true }
+        writeOutput()
+    }
 
-    func flush() { didWrite(socket.flush()) }
+    func flush() {
+        if !socket.flush() { isOver = true }
+        writeOutput()
+    }
 
     /// Stops watching the socket, which is always ready once the client has gone.
     func stopPolling() { loop.remove(registration) }
@@ -135,14 +160,28 @@ final class ControlConnection {
         client.assumeIsolated { [hasHungUp] in $0.close(hasHungUp: hasHungUp) }
     }
 
-    private func didWrite(_ isOpen: Bool) {
-        isOver = isOver || !isOpen
+    private func write(_ piece: OutputPiece, isBulk: Bool = false) {
+        output.append(piece, isBulk: isBulk)
+        writeOutput()
+    }
+
+    /// Encodes only as much as the socket takes, so a client that does not read causes no work.
+    private func writeOutput() {
+        while !isEncoding, !socket.wantsToWrite, let batch = output.popBatch() {
+            if batch.isSlow {
+                isEncoding = true
+                Task.detached { [onEncoded] in onEncoded(batch.encode()) }
+            } else if !socket.send(bytes: batch.encode()) {
+                isOver = true
+            }
+        }
+        isOver = isOver || output.hasOverflowed
         if isDrained { client.assumeIsolated { $0.didDrain() } }
         updateInterest()
     }
 
     private func updateInterest() {
-        let wanted: (reads: Bool, writes: Bool) = (!isPaused, !isDrained)
+        let wanted: (reads: Bool, writes: Bool) = (!isPaused, socket.wantsToWrite)
         guard wanted != interest else { return }
         interest = wanted
         if (try? loop.modify(registration, readable: wanted.reads, writable: wanted.writes)) == nil

@@ -94,7 +94,9 @@ package actor ControlServer: LoopActor {
         while let socket = try? listener.accept() {
             guard connections.count < ControlMessage.connectionsMaximum else {
                 let message: String = "too many clients are connected to the node"
-                socket.send(line: LineEncoder.failure(ControlFailure("tooMany", message)).utf8)
+                _ = socket.send(
+                    bytes: LineEncoder.failure(ControlFailure("tooMany", message)).encode()
+                )
                 continue
             }
             serve(socket)
@@ -115,7 +117,9 @@ package actor ControlServer: LoopActor {
             registration: registration,
             loop: loop,
             client: daemon.connect(Link(server: self, id: id))
-        )
+        ) { bytes in
+            self.loop.execute { self.assumeIsolated { $0.use(id) { $0.didEncode(bytes) } } }
+        }
     }
 
     private func handle(_ id: Int, _ readiness: MeshNet.Readiness) {

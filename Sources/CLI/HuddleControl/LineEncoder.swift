@@ -7,29 +7,42 @@ struct LineEncoder {
     /// The members of a `message` event that name its sender, for each recent one.
     private var senders: [ParticipantID: (name: String, bytes: [UInt8])] = [:]
 
-    static func response(_ body: ClientOutput.Body?, to tag: RequestTag) -> String {
-        var members: [JSON.Member] = body.flatMap { JSON(encoding: $0).members } ?? []
-        if !tag.warnings.isEmpty {
-            let own: [JSON] = JSON.object(members)["warnings"]?.elements ?? []
-            members.removeAll { $0.key == "warnings" }
-            members.append(JSON.Member("warnings", .array(own + tag.warnings.map(JSON.string))))
+    static func response(_ body: ClientOutput.Body?, to tag: RequestTag) -> OutputPiece {
+        piece(for: body, retaining: tag.id) {
+            var body: ClientOutput.Body? = body
+            var warnings: [String] = tag.warnings
+            if !warnings.isEmpty, let json = body.map({ JSON(encoding: $0) }),
+                let own = json["warnings"]
+            {
+                warnings = (own.elements ?? []).compactMap(\.text) + warnings
+                body = JSON.object((json.members ?? []).filter { $0.key != "warnings" })
+            }
+            return Array(#"{"ok":true"#.utf8) + members(of: body)
+                + end(warnings: warnings, id: tag.id)
         }
-        let text: String = line(JSON.Member("ok", true), members, id: tag.id)
-        guard body is PeerList else { return text }
-        // A whole number has lost its fraction, and clients in some languages would read an integer.
-        return text.replacing(/(?:Milliseconds|Percent)":\d+(?=[,}])/) { "\($0.output).0" }
     }
 
-    static func failure(_ failure: ControlFailure, id: JSON? = .none) -> String {
-        line(JSON.Member("error", JSON(encoding: failure)), [], id: id)
+    /// Returns one line in many pieces, so that its text is never in memory as a whole.
+    static func listing(_ values: [StoredValue], to tag: RequestTag) -> [OutputPiece] {
+        let step: Int = 16
+        let parts: [OutputPiece] = stride(from: 0, to: values.count, by: step).map { start in
+            let part: ArraySlice<StoredValue> = values[start...].prefix(step)
+            return OutputPiece(byteCount: part.reduce(0) { $0 + $1.byteCount }) {
+                Array(members(of: Array(part)).dropFirst(start == 0 ? 1 : 0))
+            }
+        }
+        return [OutputPiece(Array(#"{"ok":true,"values":["#.utf8))] + parts
+            + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
     }
 
-    static func event(_ kind: EventKind, _ body: ClientOutput.Body) -> String {
-        line(
-            JSON.Member("event", .string(kind.rawValue)),
-            JSON(encoding: body).members ?? [],
-            id: .none
-        )
+    static func failure(_ failure: ControlFailure, id: JSON? = .none) -> OutputPiece {
+        OutputPiece(Array(#"{"error":"#.utf8) + (JSON.bytes(encoding: failure) ?? []) + end(id: id))
+    }
+
+    static func event(_ kind: EventKind, _ body: ClientOutput.Body) -> OutputPiece {
+        piece(for: body) {
+            Array(#"{"event":"\#(kind.rawValue)""#.utf8) + members(of: body) + end()
+        }
     }
 
     /// Returns `message` events, each followed by its payload and a newline.
@@ -66,7 +79,35 @@ struct LineEncoder {
         return bytes
     }
 
-    private static func line(_ tag: JSON.Member, _ body: [JSON.Member], id: JSON?) -> String {
-        JSON.object([tag] + body + (id.map { [JSON.Member("id", $0)] } ?? [])).description
+    private static func piece(
+        for body: ClientOutput.Body?,
+        retaining id: JSON? = .none,
+        encode: @escaping @Sendable () -> [UInt8]
+    ) -> OutputPiece {
+        guard let body, let large = body as? any LargeBody else { return OutputPiece(encode()) }
+        return OutputPiece(
+            byteCount: large.byteCount + (id?.description.utf8.count ?? 0) + 64,
+            encode: encode
+        )
+    }
+
+    /// Returns the members of an object or array, each after a comma.
+    private static func members(of body: ClientOutput.Body?) -> [UInt8] {
+        guard let body, var bytes = JSON.bytes(encoding: body), bytes.count > 2 else { return [] }
+        bytes[0] = UInt8(ascii: ",")
+        bytes.removeLast()
+        guard body is PeerList else { return bytes }
+        // A whole number has lost its fraction, and clients in some languages would read an integer.
+        let text: String = String(decoding: bytes, as: UTF8.self)
+        return Array(
+            text.replacing(/(?:Milliseconds|Percent)":\d+(?=[,}])/) { "\($0.output).0" }.utf8
+        )
+    }
+
+    private static func end(warnings: [String] = [], id: JSON? = .none) -> [UInt8] {
+        var text: String =
+            warnings.isEmpty ? "" : #","warnings":\#(JSON.array(warnings.map(JSON.string)))"#
+        if let id { text += #","id":"# + id.description }
+        return Array((text + "}\n").utf8)
     }
 }

@@ -66,6 +66,21 @@ extension JSON: Codable {
 }
 
 extension JSON {
+    /// Returns a typed value as JSON text with sorted keys; one that JSON cannot represent becomes `nil`.
+    package static func bytes(encoding value: some Encodable) -> [UInt8]? {
+        let encoder: JSONEncoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        guard let text = try? Array(encoder.encode(value)) else { return nil }
+        guard text.contains(where: { $0 == 0x7f || $0 == 0xc2 }) else { return text }
+        // JSON allows DEL and the C1 controls in a string, but a terminal would obey them.
+        return text.reduce(into: []) { escaped, byte in
+            let isC1: Bool = escaped.last == 0xc2 && byte < 0xa0
+            guard isC1 || byte == 0x7f else { return escaped.append(byte) }
+            if isC1 { escaped.removeLast() }
+            escaped += "\\u00\(String(byte, radix: 16))".utf8
+        }
+    }
+
     /// Converts a typed value; one that JSON cannot represent becomes `null`.
     package init(encoding value: some Encodable) {
         // The encoder refuses what is nested more deeply.

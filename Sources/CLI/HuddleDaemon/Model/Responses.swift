@@ -193,3 +193,18 @@ package struct MessageList: Codable, Sendable {
     package let count: Int
     package let dropped: Int
 }
+
+extension ConflictList: LargeBody {
+    package var byteCount: Int {
+        conflicts.flatMap { [$0.base.value, $0.kept.value] + $0.lost.map(\.value) }
+            .reduce(0) { $0 + ($1.text?.utf8.count ?? 0) + 128 }
+    }
+}
+
+extension MessageList: LargeBody {
+    package var byteCount: Int { messages.count * 384 }
+}
+
+extension FileList: LargeBody {
+    package var byteCount: Int { files.count * 512 }
+}

@@ -14,17 +14,17 @@ struct ValueService: Sendable {
         return session.values
     }
 
-    func get(_ key: String, in session: String?, isLocal: Bool) async throws -> ValueInfo {
+    func get(_ key: String, in session: String?, isLocal: Bool) async throws -> StoredValue {
         guard let value = try await read(session, isLocal: isLocal)[key] else { throw missing(key) }
-        return ValueInfo(key, value)
+        return StoredValue(key: key, value: value)
     }
 
-    func list(in session: String?, isLocal: Bool, prefix: String) async throws -> ValueList {
-        ValueList(
+    func list(in session: String?, isLocal: Bool, prefix: String) async throws -> StoredValues {
+        StoredValues(
             values: try await read(session, isLocal: isLocal).all.filter {
                 $0.key.utf8.starts(with: prefix.utf8)
             }.map {
-                ValueInfo($0.key, $0.value)
+                StoredValue(key: $0.key, value: $0.value)
             }
         )
     }
@@ -157,11 +157,8 @@ extension ValueInfo {
     /// Decodes a value as `values.get` encodes it.
     static func bytes(of value: String, encoding: String?) throws(ControlFailure) -> [UInt8] {
         guard let encoding else { return Array(value.utf8) }
-        let digits: [Int] = value.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
-        guard encoding == "hex", digits.count == value.utf8.count, digits.count.isMultiple(of: 2)
+        guard encoding == "hex", let decoded = MeshWire.bytes(hexadecimal: value)
         else { throw .request("'encoding' must be hex, and 'value' two digits for each byte") }
-        return stride(from: 0, to: digits.count, by: 2).map {
-            UInt8(digits[$0] << 4 | digits[$0 + 1])
-        }
+        return decoded
     }
 }

@@ -30,7 +30,7 @@ actor ValueWatches: LoopActor {
         of values: Values,
         sendsInitial: Bool,
         for client: Client
-    ) async throws -> ValueList? {
+    ) async throws -> StoredValues? {
         let changes: MailboxSequence<ValueChange> =
             sendsInitial ? await values.replay() : await values.changes()
         guard !isClosed else { return nil }
@@ -47,7 +47,8 @@ actor ValueWatches: LoopActor {
             await follow(changes, selection, on: client.link)
             tasks[lastNumber] = nil
         }
-        return sendsInitial ? ValueList(values: initial.map { ValueInfo($0.key, $0.value) }) : nil
+        return sendsInitial
+            ? StoredValues(values: initial.map { StoredValue(key: $0.key, value: $0.value) }) : nil
     }
 
     func close() {
@@ -64,7 +65,7 @@ actor ValueWatches: LoopActor {
         var next: MailboxSequence<ValueChange>? = first
         while let changes = next {
             for await change in changes where selection.contains(change) {
-                link.send(.event(.value, ValueInfo(change.key, change.value)))
+                link.send(.event(.value, StoredValue(key: change.key, value: change.value)))
             }
             guard selection.session ?? "room" == "room" else { break }
             next = await rooms.replacement()?.shared.values.replay()

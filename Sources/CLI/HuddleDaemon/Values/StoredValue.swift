@@ -1,0 +1,25 @@
+import Huddle
+
+/// A body that may be too large to encode on the node's thread.
+package protocol LargeBody: Encodable, Sendable {
+    /// Roughly the memory that it takes.
+    var byteCount: Int { get }
+}
+
+/// A value that shares its bytes with the room's state, and becomes a ``ValueInfo`` only when it is encoded.
+package struct StoredValue: LargeBody {
+    let key: String
+    /// `nil` after a deletion.
+    let value: Value?
+
+    package var byteCount: Int { key.utf8.count + (value?.bytes.count ?? 0) + 128 }
+
+    package func encode(to encoder: any Encoder) throws {
+        try ValueInfo(key, value).encode(to: encoder)
+    }
+}
+
+/// The values of one state of the room; clients decode it as a ``ValueList``.
+package struct StoredValues: Encodable, Sendable {
+    package let values: [StoredValue]
+}
