@@ -206,6 +206,7 @@ package enum RequestTable {
             )
         case .checkLock: .checkLock(lock: fields.count("lock"), confirm: fields.flag("confirm"))
         case .releaseLock: .releaseLock(lock: fields.count("lock"))
+        case .listLocks: .listLocks
         case .listConflicts:
             .listConflicts(session: fields.text("session"), local: fields.flag("local"))
         case .acknowledgeConflict:

@@ -10,9 +10,9 @@ package struct LockRequest: Hashable, Sendable {
     /// The first of the primary views that have lacked the process since it was last present.
     package fileprivate(set) var absentSince: Position?
 
-    fileprivate let session: SessionID
+    package let session: SessionID
     /// Compared as bytes, because Unicode's tables differ between versions.
-    fileprivate let name: [UInt8]
+    package let name: [UInt8]
 
     fileprivate func isForSameLock(as other: LockRequest) -> Bool {
         session == other.session && name == other.name

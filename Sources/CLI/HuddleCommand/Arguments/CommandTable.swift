@@ -484,6 +484,13 @@ let commandTable: [CommandSpecification] = [
         body: LockCommand.run
     ),
     CommandSpecification(
+        name: "locks",
+        summary: "list the holders of locks, and who is waiting",
+        examples: ["huddle locks"],
+        options: [jsonOption],
+        body: LocksCommand.run
+    ),
+    CommandSpecification(
         name: "adopt",
         summary: "make this side of a partition the primary side",
         discussion: [

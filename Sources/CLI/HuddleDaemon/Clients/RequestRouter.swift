@@ -206,6 +206,7 @@ actor RequestRouter: LoopActor {
         case .checkLock(let number, let confirm):
             return try await leases.check(number, confirming: confirm == true)
         case .releaseLock(let number): try await leases.release(number)
+        case .listLocks: return try await LockList(of: node, names: services.names)
         case .listConflicts(let session, let local):
             return try await services.conflicts.list(session, local)
         case .acknowledgeConflict(let key, let about, let session, let local):

@@ -68,6 +68,7 @@ package enum Request: Encodable, Sendable {
     case acquireLock(name: String, session: String? = nil, timeoutMilliseconds: Int? = nil)
     case checkLock(lock: Int, confirm: Bool? = nil)
     case releaseLock(lock: Int)
+    case listLocks
     case listConflicts(session: String?, local: Bool?)
     case acknowledgeConflict(key: String?, about: String?, session: String?, local: Bool?)
     case answerNotice(number: JSON?, isAccepted: Bool?)
@@ -121,6 +122,7 @@ package enum Request: Encodable, Sendable {
         case acquireLock = "lock.acquire"
         case checkLock = "lock.check"
         case releaseLock = "lock.release"
+        case listLocks = "lock.list"
         case listConflicts = "values.conflicts"
         case acknowledgeConflict = "values.acknowledge"
         case listNotices = "notices.list"
