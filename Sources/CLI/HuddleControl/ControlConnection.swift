@@ -52,18 +52,19 @@ final class ControlConnection {
 
     // MARK: Input
 
-    /// Reads what has arrived, and submits the complete requests.
-    func receive() {
+    /// Reads what has arrived, and submits the complete requests for which `refusal` returns `nil`.
+    func receive(refusal: (ClientRequest) -> ControlFailure?) {
         let (bytes, isClosed): ([UInt8], Bool) = socket.receiveBytes()
         input.append(bytes)
         (isOver, hasHungUp) = (isOver || isClosed, hasHungUp || isClosed)
         while let frame = nextFrame() {
-            do {
+            do throws(ControlFailure) {
                 let request: ClientRequest = try RequestTable.decode(
                     frame.json,
                     line: frame.line,
                     payloads: frame.payloads
                 )
+                if let failure = refusal(request) { throw failure }
                 client.assumeIsolated { $0.submit(request) }
             } catch {
                 write(LineEncoder.failure(error, id: frame.json["id"]))

@@ -31,6 +31,9 @@ package actor ControlServer: LoopActor {
     private var listener: UnixListener
     private var registration: LoopRegistration?
     private var connections: [Int: ControlConnection] = [:]
+    private var quota: ConnectionQuota = ConnectionQuota(
+        fileLimit: ServerProcess.raiseFileLimit(to: ConnectionQuota.wantedFiles)
+    )
     private var lastConnection: Int = 0
     private var repairs: Task<Void, Never>?
 
@@ -90,15 +93,9 @@ package actor ControlServer: LoopActor {
     // MARK: Connections
 
     private func accept() {
-        // After an error, the next turn tells whether others wait.
-        while let socket = try? listener.accept() {
-            guard connections.count < ControlMessage.connectionsMaximum else {
-                let message: String = "too many clients are connected to the node"
-                _ = socket.send(
-                    bytes: LineEncoder.failure(ControlFailure("tooMany", message)).encode()
-                )
-                continue
-            }
+        // The rest waits for the next turn, so that a burst cannot displace a client before it is served.
+        for _ in 0..<ConnectionQuota.reserveSize / 8 {
+            guard let socket = try? listener.accept() else { return }
             serve(socket)
         }
     }
@@ -120,13 +117,20 @@ package actor ControlServer: LoopActor {
         ) { bytes in
             self.loop.execute { self.assumeIsolated { $0.use(id) { $0.didEncode(bytes) } } }
         }
+        guard let displaced = quota.add(id) else { return }
+        connections[displaced]?.send(.failure(RequestTag(id: .none, warnings: []), quota.refusal))
+        close(displaced)
     }
 
     private func handle(_ id: Int, _ readiness: MeshNet.Readiness) {
         guard let connection = connections[id] else { return }
         if readiness.isWritable { connection.flush() }
-        if readiness.isReadable || readiness.isClosed { connection.receive() }
+        if readiness.isReadable || readiness.isClosed { receive(on: id) }
         closeIfOver(id)
+    }
+
+    private func receive(on id: Int) {
+        connections[id]?.receive { quota.allows($0, on: id) ? nil : quota.refusal }
     }
 
     /// Runs `body` on a connection that is still open, and closes it if that broke it.
@@ -137,7 +141,7 @@ package actor ControlServer: LoopActor {
         guard connection.isOver, !wasOver else { return }
         // A client that has gone may have left acknowledgments in the socket.
         Task {
-            connections[id]?.receive()
+            receive(on: id)
             closeIfOver(id)
         }
     }
@@ -148,7 +152,11 @@ package actor ControlServer: LoopActor {
         if connection.isSettled { close(id) } else { connection.stopPolling() }
     }
 
-    private func close(_ id: Int) { connections.removeValue(forKey: id)?.close() }
+    private func close(_ id: Int) {
+        guard let connection = connections.removeValue(forKey: id) else { return }
+        quota.remove(id)
+        connection.close()
+    }
 }
 
 extension UnixSocketError {

@@ -109,6 +109,14 @@ int linux_forbid_core(void) {
     return RETRY(setrlimit(RLIMIT_CORE, &none));
 }
 
+int linux_raise_file_limit(int wanted) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur >= (rlim_t)wanted) return wanted;
+    rlim_t before = limit.rlim_cur;
+    limit.rlim_cur = limit.rlim_max < (rlim_t)wanted ? limit.rlim_max : (rlim_t)wanted;
+    return (int)(setrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : before);
+}
+
 int linux_forbid_ptrace(void) { return RETRY(prctl(PR_SET_DUMPABLE, 0, 0, 0, 0)); }
 int linux_end_with_parent(int parent) {
     int result = RETRY(prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0));
@@ -855,7 +863,7 @@ int linux_unix_listen(const char *path) {
     result = RETRY(fchmod(fd, 0600));
     if (result >= 0) result = RETRY(bind(fd, (struct sockaddr *)&address, sizeof address));
     if (result >= 0) result = RETRY(chmod(path, 0600));
-    if (result >= 0) result = RETRY(listen(fd, 32));
+    if (result >= 0) result = RETRY(listen(fd, SOMAXCONN));
     if (result < 0) {
         close(fd);
         return result;

@@ -75,7 +75,9 @@ package final class ControlClient {
                 line: payloads.isEmpty ? line : payloads.reduce(into: line + [0x0a], +=)
             )
         } catch {
-            throw closed
+            // A node that is full says so before it closes.
+            let last: ControlReply? = try? receiveLine(until: SystemClock.now())
+            throw last?.header.error.flatMap { $0.code == "tooMany" ? $0 : nil } ?? closed
         }
         return (nextID, op)
     }

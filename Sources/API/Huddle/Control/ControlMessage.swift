@@ -3,7 +3,7 @@ package enum ControlMessage {
     /// The longest line, its newline included: an activity of 64 KiB has a place in it as JSON.
     package static let lineBytesMaximum = 1 << 17
     /// Connections a node serves at a time.
-    package static let connectionsMaximum = 128
+    package static let connectionsMaximum = 4096
     /// Requests of one connection that may wait for their answers.
     package static let pendingMaximum = 256
 }
@@ -20,6 +20,8 @@ package struct ControlFailure: Error, Codable, Hashable, Sendable {
     package var exit: Int32
     /// Further facts, such as the current revision of a value.
     package var details: JSON?
+    /// `true` if the request's outcome is unknown, and `false` if it was refused unread and can be sent again.
+    package var mayTakeEffect: Bool?
 
     package init(
         _ code: String,
@@ -43,6 +45,7 @@ package struct ControlFailure: Error, Codable, Hashable, Sendable {
         hint = try fields.decodeIfPresent(String.self, forKey: .hint)
         exit = try fields.decodeIfPresent(Int32.self, forKey: .exit) ?? 1
         details = try fields.decodeIfPresent(JSON.self, forKey: .details)
+        mayTakeEffect = try fields.decodeIfPresent(Bool.self, forKey: .mayTakeEffect)
     }
 }
 

@@ -71,12 +71,14 @@ struct LockClient: Sendable {
         now: Instant
     ) -> Review {
         let table: LockTable = room.locks
-        var queued: [LockRequest] = table.requests.filter { $0.process == process }
+        let queued: [LockRequest] = table.requests.filter { $0.process == process }
+        // The tokens of the queued requests that are not known to be still wanted.
+        var unwanted: [RequestID: UInt64] = Dictionary(minimumCapacity: queued.count)
+        for request in queued { unwanted[request.number] = request.token }
         var (review, remaining): (Review, [Request]) = (Review(), [])
         (needsLease, deadline) = (false, nil)
         for var request in requests {
-            let place: Int? = queued.firstIndex { $0.number == request.number }
-            let token: UInt64? = place.map { queued[$0].token }
+            let token: UInt64? = unwanted[request.number]
             let isFull: Bool = table.requests.count >= SessionLimits.lockRequests
             request.participant =
                 request.participant
@@ -94,14 +96,16 @@ struct LockClient: Sendable {
             request.phase = next
             remaining.append(request)
             schedule(next, isFirst: token ?? 0 != 0, now: now)
-            if let place, next != .releasing { queued.remove(at: place) }
-            if place == nil, case .waiting = next {
+            if next != .releasing { unwanted[request.number] = nil }
+            if token == nil, case .waiting = next {
                 let command: RoomCommand = .requestLock(name: request.name, number: request.number)
                 review.corrections.append(Correction(command, in: request.session))
             }
         }
         requests = remaining
-        let releases: [Correction] = queued.map { Correction(.releaseLock(number: $0.number)) }
+        let releases: [Correction] = queued.filter { unwanted[$0.number] != nil }.map {
+            Correction(.releaseLock(number: $0.number))
+        }
         // A merge would drop what another side does with locks.
         review.corrections = lease.isPrimary ? releases + review.corrections : []
         return review

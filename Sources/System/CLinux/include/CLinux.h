@@ -43,6 +43,8 @@ int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const
 ///
 /// The calling thread also gets a signal stack, so that its stack overflow is reported too.
 void linux_report_crashes(void);
+/// Raises the soft limit of open files towards `wanted`, and returns how many of those it allows.
+int linux_raise_file_limit(int wanted);
 /// PR_SET_CHILD_SUBREAPER: descendants whose parents end become this process's children.
 int linux_adopt_orphans(void);
 /// Takes the status of a child that has ended (waitpid): 1, and 0 while it runs.
