@@ -141,12 +141,15 @@ extension Node {
         _ make: (RequestID) -> MeshEngine.Command
     ) async throws(HuddleError) -> Committed {
         if cancellation == .endsWait, Task.isCancelled { throw abandoned }
-        if let event = await perform(within: timeout, cancellation: cancellation, make) {
-            return try committed(event)
-        }
+        let wasMember: Bool = isMember
+        let event: Event? = await perform(within: timeout, cancellation: cancellation, make)
+        // The end of the membership fails the writes in flight, which the others may have received.
+        if let event, !wasMember || !event.isFailureOutsideRoom { return try committed(event) }
         var error: HuddleError =
             if isStopped {
                 .stopped
+            } else if event != nil {
+                .noRoom
             } else if cancellation == .endsWait, Task.isCancelled {
                 HuddleError(.cancelled, "the wait was cancelled")
             } else {
@@ -179,5 +182,12 @@ extension Node {
                 ? abandoned : .unresponsive("the room did not respond in time")
         }
         if case .failure(let failure) = result { throw HuddleError(failure) }
+    }
+}
+
+extension Event {
+    fileprivate var isFailureOutsideRoom: Bool {
+        guard case .completed(_, .failure(let failure)) = self else { return false }
+        return failure == .notJoined || failure == .refused(.notJoined)
     }
 }

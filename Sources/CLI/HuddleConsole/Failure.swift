@@ -28,6 +28,7 @@ extension ControlFailure {
                 "message": .string(message),
                 "hint": hint.map(JSON.string),
                 "details": details,
+                "mayTakeEffect": mayTakeEffect.map(JSON.bool),
             ])
         ]
     }

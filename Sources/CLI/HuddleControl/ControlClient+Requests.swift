@@ -15,6 +15,19 @@ extension ControlClient {
         _ request: Request,
         within timeout: Duration = .seconds(15)
     ) throws(ControlFailure) -> ControlReply {
-        try answer(to: send(request), within: timeout)
+        let pending: Pending = try send(request)
+        do {
+            return try answer(to: pending, within: timeout)
+        } catch var failure {
+            if request.writesValues, failure.mayTakeEffect == nil,
+                ["timeOut", "closed"].contains(failure.code)
+            {
+                failure.mayTakeEffect = true
+                if !failure.message.hasSuffix("take effect") {
+                    failure.message += "; the write may still take effect"
+                }
+            }
+            throw failure
+        }
     }
 }

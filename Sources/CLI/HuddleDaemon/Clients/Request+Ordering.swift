@@ -19,7 +19,7 @@ extension Request {
         }
     }
 
-    var writesValues: Bool {
+    package var writesValues: Bool {
         switch self {
         case .setValue, .deleteValue, .importValues: true
         default: false
@@ -36,10 +36,13 @@ extension Request {
         }
     }
 
-    /// Whether it first reads the values that it then deletes.
+    /// Whether it first reads the values that it then changes.
     private var readsBeforeWriting: Bool {
         switch self {
         case .deleteValue(_, _, let ifAbsent, nil, nil): ifAbsent != true
+        case .setValue(_, _, _, let ifAbsent, let value, let revision, _, _),
+            .deleteValue(_, _, let ifAbsent, let value, let revision):
+            [ifAbsent == true, value != nil, revision != nil].count { $0 } > 1
         case .importValues(_, _, let replace, _): replace == true
         default: false
         }

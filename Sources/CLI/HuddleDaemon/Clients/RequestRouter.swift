@@ -182,7 +182,11 @@ actor RequestRouter: LoopActor {
             let ephemeral
         ):
             let bytes: [UInt8] = try ValueInfo.bytes(of: text, encoding: code)
-            let expected: Values.Expectation = try .init(absent, old, revision)
+            let expected: WriteConditions = try .init(
+                ifAbsent: absent,
+                value: old,
+                revision: revision
+            )
             let owner: Values.Owner? = ephemeral == true ? leases.owner : nil
             return try await values.set(
                 key,
@@ -193,7 +197,11 @@ actor RequestRouter: LoopActor {
                 client
             )
         case .deleteValue(let key, let session, let absent, let old, let revision):
-            let expected: Values.Expectation = try .init(absent, old, revision)
+            let expected: WriteConditions = try .init(
+                ifAbsent: absent,
+                value: old,
+                revision: revision
+            )
             return try await values.delete(key, in: session, if: expected, client)
         case .acquireLock(let name, let session, let milliseconds):
             let scope: Session = try await values.lockScope(session, client)

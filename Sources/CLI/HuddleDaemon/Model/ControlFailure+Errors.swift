@@ -42,6 +42,7 @@ extension ControlFailure {
             hint: error.commandHint ?? error.hint,
             exit: exit
         )
+        if error.mayTakeEffect { mayTakeEffect = true }
     }
 
     package init(_ error: JoinError) {

@@ -33,11 +33,12 @@ struct ValueService: Sendable {
         _ key: String,
         to bytes: [UInt8],
         in session: String?,
-        if expected: Values.Expectation,
+        if conditions: WriteConditions,
         ownedBy owner: Values.Owner?,
         _ client: Client
     ) async throws -> WrittenValue {
         let values: Values = try await join(session, client)
+        let expected: Values.Expectation = try await conditions.expectation(for: key, in: values)
         let revision: Revision =
             if let owner {
                 try await values.set(key, to: bytes, if: expected, ownedBy: owner)
@@ -50,10 +51,11 @@ struct ValueService: Sendable {
     func delete(
         _ key: String,
         in session: String?,
-        if expected: Values.Expectation,
+        if conditions: WriteConditions,
         _ client: Client
     ) async throws -> WrittenValue {
         let values: Values = try await join(session, client)
+        let expected: Values.Expectation = try await conditions.expectation(for: key, in: values)
         if expected == .anything {
             guard try await values.deletePresent(key) else { throw missing(key) }
         } else {
@@ -111,24 +113,6 @@ struct ValueService: Sendable {
             "no value for key '\(key)'",
             hint: "run 'huddle values list' to list the keys"
         )
-    }
-}
-
-extension Values.Expectation {
-    /// Reads the conditions of a request, of which the first one counts.
-    init(_ ifAbsent: Bool?, _ value: String?, _ revision: String?) throws(ControlFailure) {
-        if ifAbsent == true {
-            self = .absent
-        } else if let value {
-            self = .value(Array(value.utf8))
-        } else if let revision {
-            guard let parsed = Revision(revision) else {
-                throw .request("'\(revision)' is not a valid revision")
-            }
-            self = .revision(parsed)
-        } else {
-            self = .anything
-        }
     }
 }
 
