@@ -77,7 +77,8 @@ struct Main {
     }
 
     private static func report(_ failure: Failure, asJSON: Bool) {
-        guard failure.code != "stopped" else { return }
+        // A signal needs no message, but a node that stops reports the same code.
+        guard failure.code != "stopped" || failure.exit < Signals.exitCode(0) else { return }
         if asJSON { Terminal.print(failure.json.description) }
         Terminal.log("huddle: \(failure.message.printableLines)")
         if let hint = failure.hint { Terminal.log("        \(hint.printableLines)") }

@@ -11,6 +11,8 @@ package actor Daemon: LoopActor {
         /// The program's version, as `status` reports it.
         package var version: String
         package var accept: AcceptPolicy
+        /// Whether requests that need the room wait for ``Daemon/didEnterRoom()``.
+        package var isEnteringRoom: Bool = false
         /// Writes a line to the node's log.
         package var log: @Sendable (String) -> Void = { _ in }
         /// Called for each notice from a member.
@@ -64,8 +66,11 @@ package actor Daemon: LoopActor {
     /// Adds a client, whose responses and events go to `link`.
     package nonisolated func connect(_ link: any ClientLink) -> Client {
         let router: RequestRouter = RequestRouter(services, onDown: configuration.onDown)
-        return Client(link: link, router: router, node: services.node)
+        return Client(link: link, router: router, node: services.node, gate: services.gate)
     }
+
+    /// Reports that the node has entered its room at startup, or has given that up.
+    package func didEnterRoom() async { await services.gate.open() }
 
     /// Notes that the node's room was just made and is nobody's yet.
     package func noteUnused(room: String) async { await services.rooms.noteUnused(room) }

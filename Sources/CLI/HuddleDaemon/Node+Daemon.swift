@@ -41,7 +41,7 @@ extension Node {
 
     /// The error for a subscription whose session is over.
     var endOfSessionFailure: ControlFailure {
-        guard room != nil else { return departureFailure }
+        guard room != nil, !isStopped else { return departureFailure }
         return ControlFailure(
             "noSession",
             "the session has ended, or this node has left it",

@@ -5,6 +5,7 @@ import HuddleMeasurement
 struct Services: Sendable {
     let node: Node
     let tasks: BackgroundTasks
+    let gate: StartupGate
     let events: EventBus
     let names: NameService
     let sessions: SessionService
@@ -27,6 +28,7 @@ struct Services: Sendable {
     init(node: Node, configuration: Daemon.Configuration) {
         self.node = node
         tasks = BackgroundTasks(on: node.loop)
+        gate = StartupGate(isOpen: !configuration.isEnteringRoom, on: node.loop)
         events = EventBus(on: node.loop)
         names = NameService(node: node, log: configuration.log)
         leases = SessionLeases(node: node)

@@ -135,6 +135,7 @@ enum UpCommand {
                 version: Usage.version,
                 accept: try acceptPolicy(invocation)
             )
+            services.isEnteringRoom = true
             services.log = { Terminal.log($0.printable) }
             services.onNotice = {
                 NoticesCommand.log($0)
@@ -157,6 +158,7 @@ enum UpCommand {
             if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
                 await server.daemon.noteUnused(room: room)
             }
+            await server.daemon.didEnterRoom()
         } catch {
             await node.stop()
             throw error

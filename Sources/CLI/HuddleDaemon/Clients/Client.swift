@@ -15,6 +15,9 @@ package actor Client: LoopActor {
     private(set) var isClosed: Bool = false
 
     private let router: RequestRouter
+    private let node: Node
+    /// Present until the first request that needs the room.
+    private var gate: StartupGate?
     private nonisolated let executor: any TaskExecutor
     private var queue: RequestQueue<ClientRequest> = RequestQueue()
     /// The tasks of the unanswered requests, in the order of their starts.
@@ -25,8 +28,13 @@ package actor Client: LoopActor {
     private var pauses: Set<Pause> = []
     private var drainWaiters: [CheckedContinuation<Void, Never>] = []
 
-    init(link: any ClientLink, router: RequestRouter, node: Node) {
-        (self.link, self.router, loop, executor) = (link, router, node.loop, node.executor)
+    init(link: any ClientLink, router: RequestRouter, node: Node, gate: StartupGate) {
+        self.link = link
+        self.router = router
+        self.node = node
+        self.gate = gate
+        loop = node.loop
+        executor = node.executor
     }
 
     // MARK: The link's side
@@ -36,6 +44,15 @@ package actor Client: LoopActor {
 
     /// Starts a request, or queues it until its turn.
     package func submit(_ request: ClientRequest) {
+        if request.needsRoom {
+            if var failure = node.assumeIsolated({ $0.isStopped ? $0.departureFailure : nil }) {
+                failure.mayTakeEffect = false
+                return link.send(.failure(request.tag, failure))
+            }
+            if let gate = gate.take(), !gate.assumeIsolated({ $0.isOpen }) {
+                runInOrder { await gate.wait() }
+            }
+        }
         if case .other = request.body {
             guard unansweredCount < ControlMessage.pendingMaximum else {
                 let message: String = "too many pending requests on this connection"

@@ -25,6 +25,14 @@ package struct ClientRequest: Sendable {
         (self.body, self.tag, self.byteCount) = (body, tag, byteCount)
     }
 
+    /// Whether it waits for a node that is starting, and is refused by one that is stopping.
+    var needsRoom: Bool {
+        switch body {
+        case .other(.down), .other(.leaveRoom), .other(.releaseLock): false
+        default: scope == .room
+        }
+    }
+
     var scope: RequestScope {
         switch body {
         case .message(.subscription(.acknowledge)): .node

@@ -74,7 +74,12 @@ actor RequestRouter: LoopActor {
             let body: ClientOutput.Body? = try await perform(request, client)
             client.link.send(.response(tag, body))
         } catch {
-            client.link.send(.failure(tag, ControlFailure(describing: error)))
+            var failure: ControlFailure = ControlFailure(describing: error)
+            // A node that stops leaves its room only until its next start.
+            if failure.code == "noRoom", await node.isStopped {
+                failure = await node.departureFailure
+            }
+            client.link.send(.failure(tag, failure))
         }
         for line in exchange(&history, with: []) { client.link.send(.event(.chat, line)) }
     }
