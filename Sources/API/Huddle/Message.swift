@@ -27,6 +27,9 @@ public struct Message: Hashable, Sendable {
     /// The sender as it was when the message arrived; it may have left since.
     public var sender: Participant { origin.participant }
 
+    /// In a ``MessageFeed``, the number of the call that this message makes or answers; otherwise 0.
+    package var call: UInt64 { origin.call }
+
     private let origin: Sender
 
     init(at index: Int, of batch: MessageBatch, from sender: Sender) {
@@ -47,7 +50,7 @@ public struct Message: Hashable, Sendable {
             channel: channel,
             priority: .normal
         )
-        let sender: Sender = Sender(participant, flow: flow)
+        let sender: Sender = Sender(participant, flow: flow, call: publication.call)
         return publication.payloads.map { Message($0, key: publication.key, from: sender) }
     }
 
@@ -63,8 +66,11 @@ final class Sender: Hashable, Sendable {
     let id: ParticipantID
     let channel: String
     let mode: DeliveryMode
+    /// Kept here, so that other messages do not grow for it.
+    let call: UInt64
 
-    init(_ participant: Participant, flow: Flow) {
+    init(_ participant: Participant, flow: Flow, call: UInt64 = 0) {
+        self.call = call
         (self.participant, id, channel) = (participant, flow.source, flow.channel.name)
         mode = flow.channel.lane == .reliable ? .reliable : .unreliable
     }

@@ -18,6 +18,11 @@ extension Node {
         }
     }
 
+    /// Draws from the node's own source, which a simulation seeds.
+    package func randomNumber() -> UInt64 {
+        newSessionID().bytes.reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
     func newSessionID() -> SessionID {
         driver.newIdentifier()
     }

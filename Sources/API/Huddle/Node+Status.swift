@@ -18,6 +18,12 @@ extension Node {
 
     package var levelStatus: LevelStatus? { driver.engine.levelStatus }
 
+    /// Whether the room has a feature level, or no member in reach lacks it.
+    package func mayUse(_ level: FeatureLevel) -> Bool {
+        driver.engine.room?.level ?? .base >= level
+            || levelStatus?.members.allSatisfy { $0.supported ?? level >= level } != false
+    }
+
     /// Whether the node is in no room because a member removed it.
     package var isEvicted: Bool { lifeCycle.phase == .left(.evicted) }
 

@@ -128,6 +128,7 @@ final class ControlConnection {
         case .response(let tag, let body):
             let piece: OutputPiece = LineEncoder.response(body, to: tag)
             write(piece, isBulk: !piece.isEncoded)
+        case .reply(let tag, let message): write(encoder.reply(message, to: tag), isBulk: true)
         case .failure(let tag, let failure): write(LineEncoder.failure(failure, id: tag.id))
         case .event(let kind, let body): write(LineEncoder.event(kind, body))
         case .messages(let messages, let subscription, let areAwaited):

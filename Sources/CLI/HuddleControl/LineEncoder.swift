@@ -45,6 +45,16 @@ struct LineEncoder {
         }
     }
 
+    /// Returns the response to a call, followed by its payload and a newline.
+    mutating func reply(_ message: Message, to tag: RequestTag) -> OutputPiece {
+        var bytes: [UInt8] = Array(#"{"ok":true,"#.utf8) + members(naming: message.sender)
+        bytes += String(message.payload.count).utf8
+        bytes += Self.end(warnings: tag.warnings, id: tag.id)
+        bytes += message.payload
+        bytes.append(UInt8(ascii: "\n"))
+        return OutputPiece(bytes)
+    }
+
     /// Returns `message` events, each followed by its payload and a newline.
     mutating func events(for messages: [Message], subscription: Int, areAwaited: Bool) -> [UInt8] {
         let head: String =
@@ -57,7 +67,9 @@ struct LineEncoder {
                 last = (message.from, Array(head.utf8) + members(naming: message.sender))
             }
             bytes += last?.prefix ?? []
-            bytes += Array("\(message.payload.count)}\n".utf8)
+            bytes += String(message.payload.count).utf8
+            if message.call != 0 { bytes += #","call":\#(message.call)"#.utf8 }
+            bytes += "}\n".utf8
             bytes += message.payload
             bytes.append(UInt8(ascii: "\n"))
         }

@@ -57,6 +57,8 @@ package enum RequestTable {
     static func read(_ fields: inout RequestFields, payloads: [[UInt8]]) -> ClientRequest.Body? {
         switch fields.operation {
         case "messages.publish": return .message(.publish(fields.publish(payloads)))
+        case "messages.call": return .message(.publish(fields.call(payloads)))
+        case "messages.reply": return .message(.publish(fields.reply(payloads)))
         case "messages.subscribe":
             let source: MessageRequest.Source = MessageRequest.Source(
                 session: fields.text("session") ?? "room",
@@ -278,68 +280,5 @@ package enum RequestTable {
         )
         plan.load = fields.value("load", "") { $0.text.flatMap(ProbePlan.Load.init) }
         return (try? fields.finish()).map { _ in plan }
-    }
-}
-
-// The fields of the message operations.
-extension RequestFields {
-    fileprivate mutating func publish(_ payloads: [[UInt8]]) -> MessageRequest.Publish {
-        let text: String? = text("text")
-        _ = any("length")
-        if (text == nil) == payloads.isEmpty {
-            fail(.request("'messages.publish' requires either 'text' or 'length'"))
-        }
-        var request: MessageRequest.Publish = MessageRequest.Publish(
-            Publication(text.map { [Array($0.utf8)] } ?? payloads, on: channel())
-        )
-        let levels: KeyValuePairs<String, Confirmation> = [
-            "accepted": .accepted, "delivered": .delivered, "processed": .processed,
-        ]
-        let level: Confirmation? = value("confirm", "accepted, delivered or processed") { field in
-            levels.first { $0.key == field.text }?.value
-        }
-        let mode: DeliveryMode = lane()
-        let key: UInt64 =
-            value("key", "a whole number from 0 to 2^62 - 1") {
-                $0.whole.flatMap {
-                    (0...Int64(Publication.keyLimit)).contains($0) ? UInt64($0) : nil
-                }
-            } ?? 0
-        let isLatest: Bool = flag("latest") ?? false
-        if mode == .unreliable, level ?? .accepted != .accepted {
-            fail(.request("the fast lane confirms nothing; omit 'confirm'"))
-        }
-        if key == 0 ? isLatest : mode != .unreliable || payloads.count > 1 {
-            fail(
-                .request("'key' needs the fast lane and a single message, and 'latest' needs 'key'")
-            )
-        }
-        request.to = value("to", "an array of 1 to 64 strings") { field in
-            let names: [String] = field.elements?.compactMap(\.text) ?? []
-            return names.count == field.elements?.count && (1...64).contains(names.count)
-                ? names : nil
-        }
-        request.wantsReceipts = flag("receipts") == true
-        request.session = self.text("session") ?? "room"
-        request.confirmation = mode == .unreliable ? .accepted : level ?? .delivered
-        (request.publication.mode, request.publication.waitsUntilRead) = (mode, level == .processed)
-        (request.publication.key, request.publication.isLatest) = (key, isLatest)
-        return request
-    }
-
-    fileprivate mutating func channel() -> String {
-        let (name, limit): (String, Int) = (required("channel"), Publication.channelLimit)
-        if name.utf8.count > limit || name.hasPrefix("huddle.") {
-            let message: String =
-                "a channel's name has at most \(limit) bytes, and does not begin with 'huddle.'"
-            fail(ControlFailure("badChannel", message, exit: 2))
-        }
-        return name
-    }
-
-    fileprivate mutating func lane() -> DeliveryMode {
-        value("lane", "reliable or fast") {
-            $0.text == "fast" ? .unreliable : $0.text == "reliable" ? .reliable : nil
-        } ?? .reliable
     }
 }

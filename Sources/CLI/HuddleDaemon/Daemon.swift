@@ -119,6 +119,7 @@ package actor Daemon: LoopActor {
         while (try? await node.pause(for: .seconds(1))) != nil {
             await repairStorage()
             await followRoom()
+            await services.calls.expire()
             await services.names.tick()
             await services.invites.announceClosed()
             if let (arrived, waiting) = await services.files.takeArrivals() {

@@ -12,6 +12,7 @@ struct Services: Sendable {
     let leases: SessionLeases
     let gaps: GapService
     let bus: LocalBus
+    let calls: PendingCalls
     let channels: SharedChannels
     let chat: ChatService
     let files: FileService
@@ -35,12 +36,14 @@ struct Services: Sendable {
         sessions = SessionService(node: node, leases: leases)
         gaps = GapService(node: node)
         bus = LocalBus(on: node.loop)
+        calls = PendingCalls(node: node)
         channels = SharedChannels(
             node: node,
             tasks: tasks,
             handlers: [
                 RollCall.channel: { _ in },
-                GapService.channel: { [gaps] in await gaps.receive($0) },
+                GapService.channel: { [gaps] in await gaps.receive($0.payload) },
+                MessageRequest.replyChannel: { [calls] in await calls.receive($0) },
             ]
         )
         chat = ChatService(node: node, names: names, events: events, tasks: tasks)

@@ -3,7 +3,7 @@ import MeshNet
 
 /// Reads the channels on which the daemons of a room talk to each other, in each room that the node enters.
 actor SharedChannels: LoopActor {
-    typealias Handler = @Sendable ([UInt8]) async -> Void
+    typealias Handler = @Sendable (Message) async -> Void
 
     nonisolated let loop: EventLoop
     private let node: Node
@@ -19,12 +19,24 @@ actor SharedChannels: LoopActor {
     func update() async {
         guard open.count < handlers.count, let shared = await node.room?.shared else { return }
         for (channel, handler) in handlers where open.insert(channel).inserted {
-            let messages: MailboxSequence<Message> = await shared.messages(on: channel)
+            let feed: MessageFeed = await shared.feed(on: channel, mode: .reliable)
             await tasks.run {
-                for await message in messages { await handler(message.payload) }
+                // Without the preference, each message would wake the task on another thread first.
+                await withTaskExecutorPreference(self.node.executor) {
+                    await self.read(feed, with: handler)
+                }
                 await self.didEnd(channel)
             }
         }
+    }
+
+    private func read(_ feed: MessageFeed, with handler: Handler) async {
+        while await feed.wait() {
+            let messages: [Message] = feed.take(bytes: 128 << 10).messages
+            for message in messages { await handler(message) }
+            feed.confirm(messages.count)
+        }
+        feed.close()
     }
 
     /// A merge can end the shared session and start it again in one step.

@@ -31,7 +31,7 @@ package struct Envelope: Hashable, Sendable {
     package var flags: Flags
     /// Numbers the batches of a flow consecutively, and is the same for all recipients.
     package var sequence: UInt64
-    /// The message type that readers filter by, or 0.
+    /// The message type that readers filter by, or 0; with `needsReader`, the number of a call instead.
     package var topic: UInt64
 
     package init(flags: Flags = [], sequence: UInt64, topic: UInt64 = 0) {

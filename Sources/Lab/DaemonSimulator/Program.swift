@@ -78,6 +78,11 @@ final class Program {
             switch item {
             case .response(let tag, let body):
                 answer(tag, .success(body.map { JSON(encoding: $0) } ?? [:]))
+            case .reply(let tag, let message):
+                answer(
+                    tag,
+                    .success(["text": .string(String(decoding: message.payload, as: UTF8.self))])
+                )
             case .failure(let tag, let failure): answer(tag, .failure(failure))
             case .event(let kind, let body):
                 let json: JSON = JSON(encoding: body)

@@ -19,7 +19,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
         }
         let replica = StateReplica(initial)
         let view: LogView = try await port.open(with: replica.snapshot())
-        let writer: UInt64 = await port.node.newSessionID().bytes.reduce(0) { $0 << 8 | UInt64($1) }
+        let writer: UInt64 = await port.node.randomNumber()
         self.port = port
         store = ReplicaStore(replica)
         driver = MachineDriver(port: port, store: store, view: view, writer: writer)

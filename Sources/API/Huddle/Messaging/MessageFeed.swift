@@ -32,7 +32,11 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
         while cost < bytes,
             let slice = queue.update({ isClosed ? nil : $0.take(for: cursor.reader) })
         {
-            let sender: Sender = slice.sender
+            let call: UInt64 = slice.batch.envelope.topic
+            let sender: Sender =
+                call == 0
+                ? slice.sender
+                : Sender(slice.sender.participant, flow: slice.batch.header.flow, call: call)
             messages += slice.indices.lazy.map { Message(at: $0, of: slice.batch, from: sender) }
             cost += slice.batch.cost
             areAwaited = areAwaited || slice.batch.envelope.flags.contains(.receipt)

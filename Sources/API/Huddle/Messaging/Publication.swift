@@ -54,6 +54,8 @@ package struct Publication: Sendable {
     package var needsReader: Bool = true
     /// The time after which it fails for those that have not confirmed it.
     package var expires: Duration?
+    /// The number of the call that it makes or answers, or 0.
+    package var call: UInt64 = 0
     /// As in ``Session/sendFast(_:on:key:latest:to:)``.
     package var (key, isLatest): (UInt64, Bool) = (0, false)
 
@@ -84,6 +86,8 @@ package struct Publication: Sendable {
             expires: expires
         )
         (message.key, message.latest) = (key, isLatest)
+        assert(call == 0 || needsReader)
+        message.topic = call
         // The handler runs as a job of its own, so that it may call the node.
         let waiter: RequestTable.Waiter = .handler { [weak node, loop = node.loop] event in
             loop.execute { [weak node] in

@@ -5,6 +5,8 @@ package enum ClientOutput: Sendable {
     package typealias Body = any Encodable & Sendable
 
     case response(RequestTag, Body?)
+    /// The response to a call.
+    case reply(RequestTag, Message)
     case failure(RequestTag, ControlFailure)
     case event(EventKind, Body)
     /// Sent only while the link ``ClientLink/isDrained``; a sender waits for the acknowledgment of awaited ones.

@@ -39,16 +39,7 @@ actor RequestRouter: LoopActor {
     func route(_ request: MessageRequest, tag: RequestTag, of client: Client) {
         switch request {
         case .publish(let request):
-            publisher =
-                publisher
-                ?? Publisher(
-                    for: client,
-                    node: node,
-                    names: services.names,
-                    sessions: services.sessions,
-                    gaps: services.gaps,
-                    bus: services.bus
-                )
+            publisher = publisher ?? Publisher(for: client, services: services)
             publisher?.assumeIsolated { $0.publish(request, tag: tag) }
         case .subscription(let request):
             subscriptions =

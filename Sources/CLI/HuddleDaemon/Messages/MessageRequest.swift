@@ -2,6 +2,9 @@ package import Huddle
 
 /// A request that sends or receives whole messages; these are the most frequent, and start no task.
 package enum MessageRequest: Sendable {
+    /// The channel of the shared session on which replies return to the caller's node.
+    package static let replyChannel: String = "huddle.reply"
+
     package struct Publish: Sendable {
         package var publication: Publication
         package var session: String = "room"
@@ -10,6 +13,8 @@ package enum MessageRequest: Sendable {
         package var confirmation: Confirmation = .delivered
         /// Whether a `receipt` event gives the outcomes that the response has left open.
         package var wantsReceipts: Bool = false
+        /// Present for a call, whose response is the first reply.
+        package var replyTimeout: Duration?
 
         package init(_ publication: Publication) { self.publication = publication }
     }

@@ -47,6 +47,8 @@ actor Publisher: LoopActor {
         var local: LocalDelivery?
 
         var isAddressed: Bool { request.to != nil }
+        /// The number of the call that it makes.
+        var call: UInt64? { request.replyTimeout.map { _ in request.publication.call } }
         var channel: String { request.publication.channel }
     }
 
@@ -60,6 +62,7 @@ actor Publisher: LoopActor {
     private let sessions: SessionService
     private let gaps: GapService
     private let bus: LocalBus
+    private let calls: PendingCalls
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
     /// The sessions that this client has named.
@@ -73,19 +76,27 @@ actor Publisher: LoopActor {
     private var (waitingBytes, unanswered): (Int, Int) = (0, 0)
     private var (isPaused, isClosed): (Bool, Bool) = (false, false)
 
-    init(
-        for client: Client,
-        node: Node,
-        names: NameService,
-        sessions: SessionService,
-        gaps: GapService,
-        bus: LocalBus
-    ) {
-        (self.client, self.node, loop) = (client, node, node.loop)
-        (self.names, self.sessions, self.gaps, self.bus) = (names, sessions, gaps, bus)
+    init(for client: Client, services: Services) {
+        self.client = client
+        node = services.node
+        loop = services.node.loop
+        names = services.names
+        sessions = services.sessions
+        gaps = services.gaps
+        bus = services.bus
+        calls = services.calls
     }
 
     func publish(_ request: MessageRequest.Publish, tag: RequestTag) {
+        guard let timeout = request.replyTimeout else { return enqueue(request, tag: tag) }
+        guard let number = calls.assumeIsolated({ $0.begin(tag, of: client, timeout: timeout) })
+        else { return }
+        var call: MessageRequest.Publish = request
+        call.publication.call = number
+        enqueue(call, tag: tag)
+    }
+
+    private func enqueue(_ request: MessageRequest.Publish, tag: RequestTag) {
         let bytes: Int = request.publication.payloads.reduce(0) { $0 + $1.count + 64 }
         var options: MessageRequest.Publish = request
         options.publication.payloads = []
@@ -93,7 +104,9 @@ actor Publisher: LoopActor {
         entries[lastNumber] = Entry(tag: tag, request: options, bytes: bytes)
         (waitingBytes, unanswered) = (waitingBytes + bytes, unanswered + 1)
         let keys: [NodeID]? = request.to?.compactMap(NodeID.init(fingerprint:))
-        if keys?.count == request.to?.count, let session = known[request.session],
+        if keys == [node.id], request.publication.channel == MessageRequest.replyChannel {
+            replyLocally(request.publication, number: lastNumber)
+        } else if keys?.count == request.to?.count, let session = known[request.session],
             sessions.leases.assumeIsolated({ $0.retain(session) })
         {
             send(request.publication, number: lastNumber, in: session, to: keys)
@@ -109,6 +122,7 @@ actor Publisher: LoopActor {
     /// Withdraws what still waits for acceptance, so that clients that have gone hold no memory.
     func close() {
         isClosed = true
+        calls.assumeIsolated { $0.close(for: client) }
         for (_, entry) in entries.sorted(by: { $0.key < $1.key }) where entry.bytes > 0 {
             if let number = entry.sent?.number { withdrawIfWaiting(number) }
         }
@@ -137,7 +151,15 @@ actor Publisher: LoopActor {
         do {
             _ = try await node.requireRoom()
             var keys: [NodeID]? = request.to.map { _ in [] }
-            for name in request.to ?? [] { keys?.append(try await names.peer(name)) }
+            // A caller that has left since is no error of the subscriber that replies.
+            let isReply: Bool = request.publication.channel == MessageRequest.replyChannel
+            for name in request.to ?? [] {
+                if isReply, let key = NodeID(fingerprint: name) {
+                    keys?.append(key)
+                } else {
+                    keys?.append(try await names.peer(name))
+                }
+            }
             let session: Session = try await sessions.acquire(request.session) { _ in }.session
             known = known.filter(\.value.isJoined)
             known[request.session] = session
@@ -167,6 +189,15 @@ actor Publisher: LoopActor {
         entries[number]?.sent = (session, sent)
         entries[number]?.local = local
         if isClosed { withdrawIfWaiting(sent) }
+    }
+
+    private func replyLocally(_ reply: Publication, number: Int) {
+        let own: Participant? = node.assumeIsolated { node in
+            node.room.flatMap { node.ownParticipant(in: $0.shared) }
+        }
+        guard let own else { return handle(.refused(.sessionInvalidated), of: number) }
+        calls.assumeIsolated { $0.receive(Message.local(reply, from: own)[0]) }
+        handle(.finished([]), of: number)
     }
 
     private func deliverLocally(
@@ -243,6 +274,7 @@ actor Publisher: LoopActor {
     private func report(_ all: [Publication.Receipt], of number: Int) {
         guard let entry = entries[number] else { return }
         let isInResponse: Bool = !entry.isAnswered && entry.request.confirmation != .accepted
+        if let call = entry.call { calls.assumeIsolated { $0.review(call, receipts: all) } }
         answer(number, .response(entry.tag, isInResponse ? PublishReceipt(all) : nil))
         guard entry.request.publication.mode == .reliable else { return }
         let receipts: [Publication.Receipt] = all.filter {
@@ -250,7 +282,7 @@ actor Publisher: LoopActor {
         }
         entries[number]?.decided += receipts.map(\.node)
         record(receipts, of: entry)
-        guard !isInResponse else { return }
+        guard !isInResponse, entry.call == nil else { return }
         let isComplete: Bool = entry.request.wantsReceipts
         let reported: [Publication.Receipt] = receipts.filter {
             isComplete || $0.outcome == .failed || $0.outcome == .noSubscriber && entry.isAddressed
@@ -262,7 +294,11 @@ actor Publisher: LoopActor {
 
     private func fail(_ number: Int, _ failure: ControlFailure) {
         guard let entry = entries[number] else { return }
-        if entry.isAnswered {
+        if let call = entry.call {
+            var uncertain: ControlFailure = failure
+            if entry.sent != nil { uncertain.mayTakeEffect = true }
+            calls.assumeIsolated { [uncertain] in $0.fail(call, uncertain) }
+        } else if entry.isAnswered {
             let event: JSON = .record([
                 "request": entry.tag.id, "recipients": [], "error": JSON(encoding: failure),
             ])
@@ -281,11 +317,11 @@ actor Publisher: LoopActor {
         }
     }
 
-    private func answer(_ number: Int, _ output: ClientOutput) {
+    private func answer(_ number: Int, _ output: @autoclosure () -> ClientOutput) {
         guard entries[number]?.isAnswered == false else { return }
         entries[number]?.isAnswered = true
         unanswered -= 1
-        client.link.send(output)
+        if entries[number]?.call == nil { client.link.send(output()) }
     }
 
     private func updatePause() {

@@ -11,7 +11,7 @@ package struct LevelStatus: Hashable, Sendable {
 
     package let level: FeatureLevel
     /// Everybody whose support counts, sorted.
-    let members: [Member]
+    package let members: [Member]
 
     /// The highest level that all members are known to support.
     var common: FeatureLevel { members.map { $0.supported ?? .base }.min() ?? .base }

@@ -89,8 +89,9 @@ package final class ReadQueue {
 
     /// Adds a batch; readers get `annotation` back with its messages.
     package func append(_ batch: MessageBatch, annotation: (any AnyObject & Sendable)? = nil) {
-        let topic: Topic = topic(batch.envelope.topic)
-        if batch.envelope.flags.contains(.needsReader) {
+        let needsReader: Bool = batch.envelope.flags.contains(.needsReader)
+        let topic: Topic = topic(needsReader ? 0 : batch.envelope.topic)
+        if needsReader {
             let hasReader: Bool = !topic.readers.isEmpty
             if isReliable, !hasReader || batch.envelope.flags.contains(.awaited) {
                 report.append(Release(arrivalOf: batch, hasReader: hasReader))
