@@ -14,8 +14,9 @@ struct Main {
         openMissingStreams()
         let words = Array(CommandLine.arguments.dropFirst())
         // A simulation leaves nothing behind, so a signal may end it where it stands.
-        if words.first != "sim" { Signals.hold() }
-        ProcessHardening.apply()
+        // `lock` has no keys, and its command must inherit the caller's signals and limits.
+        if words.first != "sim", words.first != "lock" { Signals.hold() }
+        if words.first != "lock" { ProcessHardening.apply() }
         let code = await run(words)
         let status: Int32 = code == ExitCode.success ? written() : code
         fflush(nil)

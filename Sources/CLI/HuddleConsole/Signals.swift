@@ -13,14 +13,30 @@ package enum Signals {
     private static let count = Atomic<Int>(0)
 
     /// SIGINT, SIGTERM, and SIGHUP unless the process inherited it as ignored, as under `nohup`.
-    private static let handled: [Int32] = {
+    private static let handled: [Int32] =
+        isIgnored(SIGHUP) ? [SIGINT, SIGTERM] : [SIGINT, SIGTERM, SIGHUP]
+
+    package static func isIgnored(_ number: Int32) -> Bool {
         var action: sigaction = sigaction()
-        _ = unsafe sigaction(SIGHUP, nil, &action)
-        let isIgnored: Bool =
-            unsafe unsafeBitCast(action.__sigaction_handler.sa_handler, to: Int.self)
+        _ = unsafe sigaction(number, nil, &action)
+        return unsafe unsafeBitCast(action.__sigaction_handler.sa_handler, to: Int.self)
             == unsafeBitCast(SIG_IGN, to: Int.self)
-        return isIgnored ? [SIGINT, SIGTERM] : [SIGINT, SIGTERM, SIGHUP]
-    }()
+    }
+
+    /// Lets the calling thread receive a signal.
+    package static func unblock(_ number: Int32) {
+        var set: sigset_t = sigset_t()
+        unsafe sigaddset(&set, number)
+        _ = unsafe pthread_sigmask(SIG_UNBLOCK, &set, nil)
+    }
+
+    /// Ends or stops this process as a signal does without a handler; a handler may call it.
+    package static func takeDefaultAction(for number: Int32) {
+        let handler: sig_t? = signal(number, SIG_DFL)
+        unblock(number)
+        raise(number)
+        signal(number, handler)
+    }
 
     /// Takes the signals that end a process over from here on, and ignores SIGPIPE.
     ///
@@ -34,10 +50,7 @@ package enum Signals {
             _ = fcntl(end, F_SETFL, O_NONBLOCK)
         }
         // Whoever started us may have blocked them, and a mask is inherited.
-        var set = sigset_t()
-        unsafe sigemptyset(&set)
-        for number in handled { unsafe sigaddset(&set, number) }
-        _ = unsafe pthread_sigmask(SIG_UNBLOCK, &set, nil)
+        handled.forEach(unblock)
         exit.store(ends[0], ordering: .relaxed)
         entrance.store(ends[1], ordering: .relaxed)
         for number in handled {

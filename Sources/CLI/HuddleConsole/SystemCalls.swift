@@ -71,13 +71,41 @@ package func makeChannelToChild() throws(Failure) -> (own: Int32, inherited: Int
     return (ends[0], ends[1])
 }
 
-/// Waits for any child to end, and returns it with its status as a shell reports it; `nil` if there is none.
-package func waitForChild() -> (id: Int32, status: Int32)? {
+/// How a child has ended.
+package struct ChildExit {
+    package let id: Int32
+    /// The signal that has killed it.
+    package let signal: Int32?
+    /// Its status as a shell reports it.
+    package let status: Int32
+}
+
+/// Calls `waitpid`; returns `nil` if no such child has ended.
+package func waitForChild(_ wanted: Int32, options: Int32 = 0) -> ChildExit? {
     var status: Int32 = 0
     var id: Int32
-    repeat { id = unsafe waitpid(-1, &status, 0) } while id < 0 && errno == EINTR
+    repeat { id = unsafe waitpid(wanted, &status, options) } while id < 0 && errno == EINTR
     guard id > 0 else { return nil }
-    return (id, status & 0x7f == 0 ? (status >> 8) & 0xff : 128 + (status & 0x7f))
+    let signal: Int32? = status & 0x7f == 0 ? nil : status & 0x7f
+    return ChildExit(
+        id: id,
+        signal: signal,
+        status: signal.map(Signals.exitCode) ?? (status >> 8) & 0xff
+    )
+}
+
+/// Whether this process has a child that it has not waited for.
+package func hasChildren() -> Bool {
+    var info: siginfo_t = unsafe siginfo_t()
+    return unsafe waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0
+}
+
+/// Writes one byte to a socket without waiting; a signal handler may call it.
+package func sendByte(_ value: UInt8, to socket: Int32) {
+    var byte: UInt8 = value
+    let saved: Int32 = errno
+    _ = unsafe send(socket, &byte, 1, Int32(MSG_NOSIGNAL | MSG_DONTWAIT))
+    errno = saved
 }
 
 /// The environment's entries as they were given, including bytes that are not valid UTF-8.

@@ -140,7 +140,7 @@ static char **word_list(const uint8_t *text, int64_t byte_count) {
 typedef struct {
     const char *path;
     int connection, death_signal;
-    bool prints;
+    bool prints, is_supervised;
 } launch;
 
 /// Gives a child its own process group, and no descriptors but `connection`; returns an errno or zero.
@@ -170,8 +170,10 @@ static int become(const launch *how, char **arguments, char **environment, int p
     if (code != 0) return code;
     for (int number = 1; number < NSIG; number++) {
         // `nohup` applies to a command's children too.
-        if (signal(number, SIG_DFL) == SIG_IGN && number == SIGHUP) signal(number, SIG_IGN);
+        if (signal(number, SIG_DFL) == SIG_IGN && (number == SIGHUP || !how->path)) signal(number, SIG_IGN);
     }
+    // Until the supervisor has left, killing the group would leave nobody to end the descendants.
+    while (how->is_supervised && getsid(parent) == getsid(0)) nanosleep(&(struct timespec){0, 100000}, NULL);
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
@@ -181,6 +183,23 @@ static int become(const launch *how, char **arguments, char **environment, int p
         execvpe(arguments[0], arguments, environment);
     }
     return errno;
+}
+
+/// Answers questions until the socket closes. All signals are blocked, so the kernel remembers them.
+static _Noreturn void serve_as_witness(int connection) {
+    dup2(connection, 0);
+    if (syscall(SYS_close_range, 1u, ~0u, 0u) < 0) {
+        for (long fd = sysconf(_SC_OPEN_MAX) - 1; fd > 0; fd--) close((int)fd);
+    }
+    uint8_t byte;
+    while (read(0, &byte, 1) == 1) {
+        sigset_t wanted;
+        sigemptyset(&wanted);
+        sigaddset(&wanted, byte);
+        if (sigtimedwait(&wanted, NULL, &(struct timespec){0}) > 0) byte += 128;
+        if (write(0, &byte, 1) != 1) break;
+    }
+    _exit(0);
 }
 
 static int spawn(const launch *how, const uint8_t *arguments, int64_t argument_bytes,
@@ -206,9 +225,14 @@ static int spawn(const launch *how, const uint8_t *arguments, int64_t argument_b
         int code = become(how, words, variables, parent);
         _exit(write(failure, &code, sizeof code) == sizeof code ? 127 : 126);
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
     close(report[1]);
     if (failure >= 0) close(failure);
+    if (child > 0 && how->is_supervised) {
+        // In this order, the witness sees no signal that the program misses.
+        if (fork() == 0) serve_as_witness(how->connection);
+        if (setsid() < 0) kill(child, SIGKILL);
+    }
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
     int code = 0;
     // The program's start closes the pipe.
     if (child > 0 && RETRY(read(report[0], &code, sizeof code)) > 0) {
@@ -228,8 +252,8 @@ int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_byt
 }
 
 int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
-                         int64_t environment_bytes, int death_signal) {
-    launch how = {.death_signal = death_signal};
+                         int64_t environment_bytes, int witness) {
+    launch how = {.connection = witness, .death_signal = witness < 0 ? 0 : SIGKILL, .is_supervised = witness >= 0};
     return spawn(&how, arguments, argument_bytes, environment, environment_bytes);
 }
 

@@ -251,13 +251,13 @@ func spawn(
 }
 
 /// Starts a program in this process's group; the words are joined as for `spawn`.
-func spawnAttached(arguments: [UInt8], environment: [UInt8], deathSignal: Int32) -> Int32 {
+func spawnAttached(arguments: [UInt8], environment: [UInt8], witness: Int32) -> Int32 {
     unsafe linux_spawn_attached(
         arguments,
         Int64(arguments.count),
         environment,
         Int64(environment.count),
-        deathSignal
+        witness
     )
 }
 

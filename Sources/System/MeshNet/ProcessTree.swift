@@ -4,17 +4,17 @@ import CLinux
 package enum ProcessTree {
     /// Starts a program from `PATH` with this process's group and descriptors.
     ///
-    /// Unless `deathSignal` is zero, the program gets it when the calling thread ends. Returns its process ID, or a
-    /// negated `errno`.
+    /// With `witness`, this process leaves its session to supervise the program; `linux_spawn_attached` has the details.
+    /// Returns the program's process ID, or a negated `errno`.
     package static func spawn(
         _ arguments: [[UInt8]],
         environment: [[UInt8]],
-        deathSignal: Int32
+        witness: Int32?
     ) -> Int32 {
         spawnAttached(
             arguments: arguments.flatMap { $0 + [0] },
             environment: environment.flatMap { $0 + [0] },
-            deathSignal: deathSignal
+            witness: witness ?? -1
         )
     }
 

@@ -151,6 +151,11 @@ package final class UnixClient {
         socket = try Descriptor("connect", connectUnix(path))
     }
 
+    /// Takes over a connected socket.
+    package init(descriptor: Int32) throws(SystemError) {
+        socket = try Descriptor("dup", descriptor)
+    }
+
     /// The descriptor, for a caller that also watches others.
     package var descriptor: Int32 { socket.number }
 

@@ -42,6 +42,14 @@ package final class ControlClient {
         try ownership.check(listener: socket.user)
     }
 
+    /// Takes over a connection that the parent process has opened.
+    package init?(inheriting descriptor: Int32) {
+        guard let socket = try? UnixClient(descriptor: descriptor) else { return nil }
+        self.socket = socket
+        path = ""
+        checkInterruption = {}
+    }
+
     /// The descriptor, for a caller that also watches others.
     package var descriptor: Int32 { socket.descriptor }
 

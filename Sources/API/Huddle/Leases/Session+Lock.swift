@@ -125,6 +125,17 @@ extension Session {
     }
 }
 
+extension HuddleError {
+    package static var lockTaken: HuddleError {
+        HuddleError(
+            .timedOut,
+            "the lock was not granted in time, because it is taken",
+            hint: nil,
+            commandHint: "run 'huddle locks' to see who holds it"
+        )
+    }
+}
+
 extension Node {
     /// Passes a command to the engine from any thread.
     nonisolated func post(_ command: LeaseCommand) {
@@ -168,6 +179,7 @@ extension Node {
         case .released, .lost: isStopped ? .stopped : isMember ? .notJoined : .membershipEnded
         case .full: HuddleError(.full(.locks, limit: SessionLimits.lockRequests))
         case .tooSlow: .unresponsive("the links to the other members are too slow to hold a lock")
+        case .taken: .lockTaken
         case .timedOut where stay.view?.isPrimary == true:
             HuddleError(.timedOut, "the lock was not granted in time")
         case .timedOut:

@@ -463,9 +463,10 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "Waits for the lock, runs the command, and exits with its status. Waiters are served in order, "
                 + "and only on the room's primary side. HUDDLE_LOCK_TOKEN has a number that grows with each grant.",
-            "If the lock is lost or 'huddle lock' gets SIGKILL, the command and the processes that it has started get "
-                + "SIGTERM, and SIGKILL within a second. A SIGTERM is passed on, and the lock is held until the command "
-                + "ends. Exits with 4 after a loss or the timeout. A free lock is granted even with '--timeout 0s'.",
+            "Signals are passed on to the command. If it ends because of one, the processes that it has started "
+                + "are ended before the lock passes on. After a normal exit, they keep running.",
+            "If the lock is lost or 'huddle lock' gets SIGKILL, all these processes get SIGTERM, and SIGKILL within "
+                + "a second. Exits with 4 after a loss or the timeout. A free lock is granted even with '--timeout 0s'.",
         ],
         examples: [
             "huddle lock backup -- ./backup.sh", "huddle lock deploy --timeout 30s -- make deploy",
@@ -473,6 +474,12 @@ let commandTable: [CommandSpecification] = [
         operandCount: 2...Int.max,
         options: [
             .value("--timeout", "TIME", "give up if the lock is still taken after this time"),
+            .value(
+                "--conflict-exit-code",
+                "CODE",
+                "exit quietly with this code if it is still taken"
+            ),
+            .value("--kill-after", "TIME", "time for a stopped command's children (default: 30s)"),
             .value("--session", "NAME", "use another session's locks (default: room)"),
             .value(
                 "--supervise",

@@ -5,11 +5,20 @@ import MeshNet
 
 /// The processes below this one.
 enum Descendants {
+    struct Entry {
+        let id: Int32
+        let group: Int32
+        fileprivate let parent: Int32
+        fileprivate let ignoredSignals: UInt64
+
+        func ignores(_ signal: Int32) -> Bool { ignoredSignals >> UInt64(signal - 1) & 1 == 1 }
+    }
+
     /// Starts a child with this process's environment and `variables`; returns its ID, or a negated `errno`.
     static func start(
         _ arguments: [[UInt8]],
         variables: [String: String] = [:],
-        deathSignal: Int32
+        witness: Int32? = nil
     ) -> Int32 {
         ProcessTree.adoptOrphans()
         var environment: [[UInt8]] = rawEnvironment()
@@ -17,41 +26,42 @@ enum Descendants {
             environment.removeAll { $0.starts(with: "\(name)=".utf8) }
             environment.append(Array("\(name)=\(value)".utf8))
         }
-        return ProcessTree.spawn(arguments, environment: environment, deathSignal: deathSignal)
+        return ProcessTree.spawn(arguments, environment: environment, witness: witness)
     }
 
-    /// Asks all to end, kills those that are left after `grace`, and returns when none runs.
-    static func end(grace: Duration) {
-        let deadline: ContinuousClock.Instant = .now + grace
-        for id in running { for number in [SIGTERM, SIGCONT] { kill(id, number) } }
-        // A process of another user, such as one that `sudo` has started, cannot be ended from here.
-        while running.filter({ kill($0, .now < deadline ? 0 : SIGKILL) == 0 }).count > 0 {
-            usleep(5000)
-        }
+    /// Whether any is left; unlike a search, this misses no process that is just forking.
+    static func reapAndCheckForSurvivors() -> Bool {
+        while waitForChild(-1, options: WNOHANG) != nil {}
+        return hasChildren()
     }
 
-    private static var running: [Int32] {
-        var children: [Int32: [Int32]] = [:]
-        for id in ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? [])
-            .compactMap({ Int32($0) })
-        {
-            // The state and the parent follow the name, which may contain anything.
-            guard let line = FileManager.default.contents(atPath: "/proc/\(id)/stat"),
-                let nameEnd = line.lastIndex(of: UInt8(ascii: ")"))
-            else { continue }
-            let fields: [Substring] = String(decoding: line[nameEnd...], as: UTF8.self).split(
-                separator: " "
-            )
-            guard fields.count > 2, fields[1] != "Z", let parent = Int32(fields[2]) else {
-                continue
-            }
-            children[parent, default: []].append(id)
-        }
-        var (found, level): ([Int32], [Int32]) = ([], [getpid()])
+    /// Sends signals to all, parents first.
+    static func send(_ signals: Int32..., except isSpared: (Entry) -> Bool = { _ in false }) {
+        let names: [String] = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+        var children: [Int32: [Entry]] = Dictionary(grouping: names.compactMap(entry), by: \.parent)
+        var level: [Entry] = children.removeValue(forKey: getpid()) ?? []
         while !level.isEmpty {
-            level = level.flatMap { children.removeValue(forKey: $0) ?? [] }
-            found += level
+            for entry in level where !isSpared(entry) {
+                for number in signals { kill(entry.id, number) }
+            }
+            level = level.flatMap { children.removeValue(forKey: $0.id) ?? [] }
         }
-        return found
+    }
+
+    private static func entry(named name: String) -> Entry? {
+        guard let id = Int32(name), let file = openForReading("/proc/\(id)/stat") else {
+            return nil
+        }
+        defer { close(file) }
+        // The program's name, field 2 in proc(5), may contain anything.
+        guard let line = readSome(file), let nameEnd = line.lastIndex(of: UInt8(ascii: ")")) else {
+            return nil
+        }
+        let fields: [ArraySlice<UInt8>] = line[nameEnd...].split(separator: UInt8(ascii: " "))
+        func field(_ number: Int) -> String { String(decoding: fields[number - 2], as: UTF8.self) }
+        guard fields.count > 31, let parent = Int32(field(4)), let group = Int32(field(5)) else {
+            return nil
+        }
+        return Entry(id: id, group: group, parent: parent, ignoredSignals: UInt64(field(33)) ?? 0)
     }
 }

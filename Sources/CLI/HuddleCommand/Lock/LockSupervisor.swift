@@ -1,66 +1,66 @@
 import Glibc
 import Huddle
 import HuddleConsole
-import Synchronization
 
-/// The process between `huddle lock` and its command, which ends the command's processes if `huddle lock` is killed.
+/// The process between `huddle lock` and its command, which holds the lock for as long as the command's processes run.
 ///
-/// It has a copy of the connection to the node, so the lock lasts until they are gone.
+/// It is outside their process group, so it goes on when the job is stopped or killed. On its channel, `huddle lock`
+/// sends each signal that it gets, and a zero once it has begun to do so.
 enum LockSupervisor {
-    /// The byte on the channel that says that the lock is lost; any other is a signal to pass on.
-    static let lockLost: UInt8 = 0xff
-    /// The time that a command gets to end; a lock passes on two seconds after its loss at the earliest.
-    static let grace: Duration = .seconds(1)
-    /// The same after `huddle lock` was killed, when the next holder waits.
-    private static let shortGrace: Duration = .milliseconds(200)
+    /// The supervisor's only byte on the channel; without one, it has been killed.
+    enum Outcome: UInt8 {
+        case finished, interrupted, lost, lostBeforeStart
+    }
 
-    private static let isInterrupted: Atomic<Bool> = Atomic(false)
+    /// The time between SIGTERM and SIGKILL after `huddle lock` was killed.
+    private static let killGrace: Duration = .milliseconds(200)
 
     /// Runs the command, and returns its status.
     static func run(
-        _ command: [[UInt8]],
+        _ words: [[UInt8]],
         channel: Int32,
-        connection: Int32
+        connection: Int32,
+        lock: Int,
+        grace: Duration
     ) throws(Failure) -> Int32 {
         for descriptor in [channel, connection] { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
-        let child: Int32 = Descendants.start(command, deathSignal: SIGKILL)
-        guard child > 0 else {
-            let name: String = String(decoding: command[0], as: UTF8.self)
-            throw Failure(
-                "command",
-                "cannot run '\(name)': \(systemMessage(-child))",
-                exit: child == -ENOENT ? 127 : 126
-            )
+        guard let client = ControlClient(inheriting: connection),
+            let first = readSome(channel, limit: 1)?.first
+        else {
+            return ExitCode.failure
         }
-        // What a terminal sends to the whole group is for the command to answer.
-        for number in [SIGINT, SIGTERM, SIGHUP, SIGQUIT] {
-            signal(number) { _ in LockSupervisor.noteInterruption() }
+        var lease: LockLease = LockLease(lock, on: client)
+        var outcome: Outcome = .lostBeforeStart
+        defer {
+            lease.release()
+            sendByte(outcome.rawValue, to: channel)
         }
-        onThread { obey(channel, child: child) }
-        while let (id, status) = waitForChild() {
-            guard id == child else { continue }
-            if isInterrupted.load(ordering: .sequentiallyConsistent) {
-                Descendants.end(grace: grace)
+        guard lease.renew() else { return ExitCode.failure }
+        outcome = .finished
+        var command: SupervisedCommand = try SupervisedCommand(words, grace: grace)
+        if first != 0 { command.forward(Int32(first)) }
+        var isOrphaned: Bool = false
+        while true {
+            let watched: [Int32] = [
+                isOrphaned ? -1 : channel, outcome == .lost ? -1 : lease.descriptor,
+                command.descriptor,
+            ]
+            if waitReadable(watched, within: .milliseconds(100))[0] {
+                if let number = readSome(channel, limit: 1)?.first {
+                    if number != 0 { command.forward(Int32(number)) }
+                } else {
+                    isOrphaned = true
+                    command.terminate(within: killGrace)
+                }
             }
+            if outcome != .lost, !lease.renew() {
+                outcome = .lost
+                // The lock passes on two seconds after its loss at the earliest.
+                command.terminate(within: SupervisedCommand.shortGrace)
+            }
+            guard let status = command.poll() else { continue }
+            if outcome != .lost, command.wasInterrupted { outcome = .interrupted }
             return status
         }
-        return ExitCode.failure
-    }
-
-    private static func noteInterruption() {
-        isInterrupted.store(true, ordering: .sequentiallyConsistent)
-    }
-
-    private static func obey(_ channel: Int32, child: Int32) {
-        while let order = readSome(channel, limit: 1)?.first {
-            noteInterruption()
-            if order == lockLost {
-                Descendants.end(grace: grace)
-            } else {
-                kill(child, Int32(order))
-            }
-        }
-        noteInterruption()
-        Descendants.end(grace: shortGrace)
     }
 }

@@ -42,6 +42,7 @@ extension ControlFailure {
             hint: error.commandHint ?? error.hint,
             exit: exit
         )
+        if error == .lockTaken { details = ["isTaken": true] }
         if error.mayTakeEffect { mayTakeEffect = true }
     }
 

@@ -45,6 +45,9 @@ package enum LockEvent: Hashable, Sendable {
         case released
         /// The lease ran out, or the node has left the room.
         case lost
+        /// Another request still held the lock at the timeout.
+        case taken
+        /// The primary side had not answered at the timeout.
         case timedOut
         /// The room's table of requests is full.
         case full

@@ -133,7 +133,7 @@ struct LockClient: Sendable {
             // A free lock is granted however short the timeout, so the room gets time to answer.
             let allowance: Duration = token == 0 || !lease.isPrimary ? .zero : LeaseTimes.lease
             guard let deadline, now >= deadline + allowance else { return (phase, nil) }
-            return (nil, .ended(.timedOut))
+            return (nil, .ended(token == 0 && lease.isPrimary ? .taken : .timedOut))
         case .holding(let granted, let until):
             guard now < until, token == granted, !isRemoved else {
                 return (.lost(queuedUntil: now + LeaseTimes.margin), .ended(.lost))

@@ -36,9 +36,14 @@ int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_byt
                 const uint8_t *environment, int64_t environment_bytes, int connection, bool prints);
 /// Starts a program from `PATH` as a shell does: in the caller's process group, with its open descriptors.
 ///
-/// The words are as for `linux_spawn`. Unless `death_signal` is zero, the program gets it when the calling *thread* ends.
+/// The words are as for `linux_spawn`. Signals that the caller ignores stay ignored.
+///
+/// With `witness`, the caller becomes the program's supervisor: it moves to a new session before the program runs,
+/// and the end of the calling *thread* kills the program. A second child stays in the group and serves that socket:
+/// it answers each signal number with the same byte, plus 128 if it has got that signal since the last such question.
+/// Pass -1 for an ordinary child.
 int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
-                         int64_t environment_bytes, int death_signal);
+                         int64_t environment_bytes, int witness);
 /// Makes a fatal signal write a line with the time and the call stack to stderr before it takes its course.
 ///
 /// The calling thread also gets a signal stack, so that its stack overflow is reported too.
