@@ -5,6 +5,8 @@ import os
 import re
 import socket
 import subprocess
+import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -15,6 +17,47 @@ def run(node, *words, data=b""):
     """Runs a `huddle` command against a node."""
     return subprocess.run([HUDDLE, *words], env=node.environment, input=data, capture_output=True,
                           timeout=120)
+
+
+@contextmanager
+def started(node, *command, **options):
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, env=node.environment, stdout=pipe, stderr=pipe, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def is_running(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except OSError:
+        return False
+
+
+def python(node, code, **options):
+    """Starts a program that has imported the usual modules."""
+    head = "import gc, huddle, multiprocessing, os, signal, sys, time\n"
+    return started(node, sys.executable, "-uc", head + code, **options)
+
+
+def seeds(variable, default):
+    """Returns the seeds FIRST..LAST that an environment variable names."""
+    first, last = os.environ.get(variable, default).split("..")
+    return range(int(first), int(last) + 1)
+
+
+def waiter_count(node):
+    return sum(len(lock["waiters"]) for lock in node.request("lock.list")["locks"])
+
+
+def stop(mesh, node, how):
+    """Ends a node with "kill" or "down"."""
+    if how == "down":
+        node.request("down")
+        mesh.wait_until(lambda: not node.is_running)
+    node.kill()
 
 
 def start_subscriber(node, *words, stdout=subprocess.PIPE):

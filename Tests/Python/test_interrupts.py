@@ -17,6 +17,8 @@ import huddle
 from support import run
 
 PACKAGE = os.path.dirname(huddle.__file__)
+# These tests also interrupt between the creation of a coroutine and its start.
+pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 
 
 @contextmanager

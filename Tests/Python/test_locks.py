@@ -7,33 +7,15 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
-from pathlib import Path
+from contextlib import ExitStack
 
 import pytest
 
 import huddle
-from support import HUDDLE, ROOT, run
+from support import HUDDLE, ROOT, is_running, run, started
 
 #: Prints its token and the process id of a grandchild that ignores SIGTERM.
 STUBBORN = "(trap '' TERM; exec sleep 600) & echo $HUDDLE_LOCK_TOKEN $!; wait"
-
-
-@contextmanager
-def started(node, *command):
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, env=node.environment, stdout=pipe, stderr=pipe) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
-
-
-def is_running(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except OSError:
-        return False
 
 
 def test_the_command_gets_its_streams_and_passes_on_its_status(mesh):
@@ -55,7 +37,7 @@ def test_the_command_gets_its_streams_and_passes_on_its_status(mesh):
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
 def test_the_next_holder_begins_after_all_processes_of_a_killed_one(mesh, number):
     ada, bob = mesh.start("ada", "bob")
-    with started(ada, HUDDLE, "lock", "x", "--", "sh", "-c", STUBBORN) as holder:
+    with started(ada, HUDDLE, "lock", "x", "--kill-after", "1s", "--", "sh", "-c", STUBBORN) as holder:
         token, grandchild = map(int, holder.stdout.readline().split())
         holder.send_signal(number)
         with bob.lock("x", timeout=60) as lock:

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import huddle
-from support import run, start_subscriber
+from support import python, run, start_subscriber
 
 
 def test_posts_leave_without_a_later_call_and_keep_their_order(mesh):
@@ -101,3 +101,61 @@ def test_subscribe_ends_at_its_timeout_and_when_its_output_is_closed(mesh):
     with start_subscriber(ada, "c") as subscriber:
         subscriber.stdout.close()
         assert subscriber.wait(60) == 128 + signal.SIGPIPE
+
+
+def test_a_failure_costs_no_other_post_and_is_logged_and_raised(mesh, caplog):
+    ada, bob, _, _ = mesh.start("ada", "bob", "cy", "dan")
+    with bob.subscribe("c") as inbox:
+        for number in range(100):
+            ada.post("c", "lost", to="cy" if number else "dan")
+            ada.post("c", str(number))
+            assert inbox.receive(60).text == str(number)
+    assert caplog.text.count("not delivered to cy") == 1
+    with pytest.raises(huddle.NotDelivered) as caught:
+        ada.flush()
+    assert caught.value.details.missed == {"cy": "noSubscriber", "dan": "noSubscriber"}
+
+
+def test_a_fast_post_that_is_too_large_fails_alone(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("c", lane="fast") as inbox:
+        for payload in bytes(1_000_000), b"small":
+            ada.post("c", payload, lane="fast")
+        with pytest.raises(huddle.HuddleError, match="too large"):
+            ada.flush()
+        assert inbox.receive(60).text == "small"
+
+
+@pytest.mark.parametrize("start", [
+    "context.Process(target=work).start()",
+    "with context.Pool(1) as pool: pool.apply(work)",
+    "concurrent.futures.ProcessPoolExecutor(1, context).submit(work).result()",
+    "atexit.register(work)",
+])
+def test_the_posts_of_a_worker_arrive_or_are_reported(mesh, start):
+    ada, bob = mesh.start("ada", "bob")
+    code = """import atexit, concurrent.futures
+context = multiprocessing.get_context("fork")
+node = huddle.connect()
+node.post("other", "the parent has a queue too")
+def work():
+    for number in range(100): node.post("c", str(number))
+    node.post("other", "", to="bob")
+"""
+    with bob.subscribe("c") as inbox, python(ada, code + start) as program:
+        assert [inbox.receive(60).text for _ in range(100)] == [*map(str, range(100))]
+        assert b"not delivered to bob" in program.stderr.read()
+
+
+@pytest.mark.parametrize("flush", ["node.flush()", "with node: node.flush()", "with node: time.sleep(600)"])
+def test_ctrl_c_does_not_wait_for_posts(mesh, flush):
+    ada, = mesh.start("ada")
+    ada.pause()
+    code = """node = huddle.connect(timeout=600)
+node.post("c", "x")
+signal.signal(signal.SIGALRM, signal.default_int_handler)
+signal.setitimer(signal.ITIMER_REAL, 0.2)
+"""
+    with python(ada, code + flush) as program:
+        errors = program.communicate(timeout=60)[1]
+        assert program.returncode == -signal.SIGINT and b"may be lost" in errors

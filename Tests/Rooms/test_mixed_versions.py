@@ -156,6 +156,8 @@ def test_only_a_room_at_level_0_admits_the_released_program(tmp_path, level):
         if level == 0:
             mesh.start("cy")
             Workload(mesh, "available", tmp_path).exchange(mesh.nodes)
+            with pytest.raises(huddle.HuddleError, match="feature level 1"):
+                mesh.nodes[1].call("c", "")
         else:
             with pytest.raises(huddle.HuddleError, match=r"needs Huddle 1\.1"):
                 mesh.start("cy")

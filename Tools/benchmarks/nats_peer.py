@@ -28,7 +28,7 @@ def serve() -> None:
         client = await connect(CLIENT_PORTS[1])
 
         async def echo(message: Any) -> None:
-            await client.publish("reply", message.data)
+            await client.publish(message.reply or "reply", message.data)
 
         async def stream(message: Any) -> None:
             count, size = map(int, message.data.split())
@@ -55,14 +55,17 @@ class NatsPeer:
         loop.run_until_complete(self._client.subscribe("reply", cb=self._count))
         loop.run_until_complete(self._await_echo())
 
-    def round_trips(self, count: int, payload: bytes) -> list[float]:
+    def round_trips(self, count: int, payload: bytes, as_calls: bool = False) -> list[float]:
         """Returns the seconds of round trips that leave once a millisecond."""
         async def run() -> list[float]:
             times = []
             for _ in range(count):
                 time.sleep(0.001)
                 start = time.perf_counter()
-                await self._ask("request", payload, replies=1)
+                if as_calls:
+                    await self._client.request("request", payload, timeout=30)
+                else:
+                    await self._ask("request", payload, replies=1)
                 times.append(time.perf_counter() - start)
             return times
 

@@ -26,12 +26,16 @@ class Figures(NamedTuple):
     microseconds: float
     messages_per_second: float
     megabytes_per_second: float
+    call_microseconds: float
 
 
 def serve(path: str) -> None:
     """Echoes each request, and answers an order for a stream with its messages."""
     node = huddle.connect(path)
     for message in node.subscribe("request"):
+        if message.is_call:
+            message.reply(message.payload)
+            continue
         if message.payload == PAYLOAD:
             node.publish("reply", message.payload, confirm="accepted")
             continue
@@ -51,14 +55,17 @@ class HuddlePeer:
         Cluster.wait_until(lambda: node.publish("request", PAYLOAD).received)
         self._replies.receive(30)
 
-    def round_trips(self, count: int, payload: bytes) -> list[float]:
+    def round_trips(self, count: int, payload: bytes, as_calls: bool = False) -> list[float]:
         """Returns the seconds of round trips that leave once a millisecond."""
         times = []
         for _ in range(count):
             time.sleep(0.001)
             start = time.perf_counter()
-            self._node.publish("request", payload, confirm="accepted")
-            self._replies.receive(30)
+            if as_calls:
+                self._node.call("request", payload)
+            else:
+                self._node.publish("request", payload, confirm="accepted")
+                self._replies.receive(30)
             times.append(time.perf_counter() - start)
         return times
 
@@ -96,7 +103,8 @@ def measure(peer: HuddlePeer | NatsPeer) -> Figures:
         return count / (time.perf_counter() - start)
 
     round_trip = statistics.median(peer.round_trips(ROUNDS, PAYLOAD))
-    return Figures(round_trip * 1e6, rate(*SMALL), rate(*LARGE) * LARGE[1] / 1e6)
+    call = statistics.median(peer.round_trips(ROUNDS, PAYLOAD, as_calls=True))
+    return Figures(round_trip * 1e6, rate(*SMALL), rate(*LARGE) * LARGE[1] / 1e6, call * 1e6)
 
 
 def compare(label: str, pairs: list[tuple[float, float]], baseline: str, target: str) -> float:
@@ -112,11 +120,13 @@ def main(program: str) -> int:
     """Prints the medians of all runs, and fails if one misses its target."""
     with huddle_pair(program) as ours, nats_pair() as theirs:
         runs = [(measure(ours), measure(theirs), ours.ping()) for _ in range(RUNS)]
-    trips, small, large = ([(mine[index], other[index]) for mine, other, _ in runs] for index in range(3))
+    trips, small, large, calls = ([(mine[index], other[index]) for mine, other, _ in runs]
+                                  for index in range(4))
     pings = [(mine.microseconds, ping) for mine, _, ping in runs]
     holds = [
         compare("round trip, µs", pings, "huddle ping", "at most 4") <= 4,
         compare("round trip, µs", trips, "NATS", "at most 1") <= 1,
+        compare("call, µs", calls, "NATS request", "at most 1.3") <= 1.3,
         compare("64 B, one a call, messages/s", small, "NATS", "at least 1") >= 1,
         compare("1 MB, MB/s", large, "NATS", "at least 1") >= 1,
     ]

@@ -1,5 +1,8 @@
 """Messages, values, locks, members and faults of a running Huddle node."""
 
+import importlib
+from typing import TYPE_CHECKING
+
 from .errors import Conflict, Disconnected, HuddleError, NotDelivered, Timeout
 from .locks import Lock
 from .messages import Lane, Message, Receipt, Sender, Subscription
@@ -10,3 +13,12 @@ __all__ = [
     "Conflict", "Disconnected", "HuddleError", "Lane", "Lock", "Member", "Message", "Node", "NotDelivered",
     "Receipt", "Sender", "Subscription", "Timeout", "Value", "Values", "Watch", "connect",
 ]
+
+if TYPE_CHECKING:
+    from . import aio as aio  # noqa: F401
+else:
+    def __getattr__(name: str) -> object:
+        # Importing asyncio would double the start time of a blocking program.
+        if name == "aio":
+            return importlib.import_module(".aio", __name__)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -8,6 +8,9 @@ from typing import Any
 class HuddleError(Exception):
     """A failed request: `code` is a stable word such as "noRoom", and `hint` says what to try next."""
 
+    #: Whether the outcome is unknown, so that repeating the request could do its work twice.
+    may_take_effect = False
+
     def __init__(self, code: str, message: str, hint: str | None = None, details: Any = None) -> None:
         super().__init__(code, message, hint, details)
         self.code, self.message, self.hint, self.details = code, message, hint, details
@@ -27,8 +30,10 @@ class NotDelivered(HuddleError):
     def of(cls, receipt: Any) -> NotDelivered:
         """Returns the error that names the members who missed a message."""
         missed = ", ".join(f"{name} ({outcome})" for name, outcome in receipt.missed.items())
-        return cls("notDelivered", f"not delivered to {missed}",
-                   "check that the member runs and subscribes to the channel", receipt)
+        error = cls("notDelivered", f"not delivered to {missed}",
+                    "check that the member runs and subscribes to the channel", receipt)
+        error.may_take_effect = bool(receipt.received or set(receipt.missed.values()) - {"noSubscriber"})
+        return error
 
 
 class Timeout(HuddleError, TimeoutError):
@@ -41,6 +46,12 @@ class Disconnected(HuddleError, ConnectionError):
 
 def from_response(error: dict[str, Any]) -> HuddleError:
     """Returns the exception for the `error` member of a line."""
-    kinds: dict[str, type[HuddleError]] = {"conflict": Conflict, "timeOut": Timeout, "closed": Disconnected}
-    kind = kinds.get(error["code"], HuddleError)
-    return kind(error["code"], error["message"], error.get("hint"), error.get("details"))
+    kinds: dict[str, type[HuddleError]] = {
+        "conflict": Conflict, "notDelivered": NotDelivered, "timeOut": Timeout, "timedOut": Timeout,
+        "closed": Disconnected, "stopped": Disconnected,
+    }
+    kind = kinds.get(error["code"], Timeout if error.get("mayTakeEffect") else HuddleError)
+    exception = kind(error["code"], error["message"], error.get("hint"), error.get("details"))
+    # A node of version 1.0 does not say.
+    exception.may_take_effect = error.get("mayTakeEffect", kind in (Timeout, Disconnected))
+    return exception

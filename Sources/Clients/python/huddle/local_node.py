@@ -8,10 +8,10 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 
-from .connection import Connection, Line, deadline_after
+from .core.model import Line
 from .errors import Disconnected, HuddleError
 from .node import Node
 
@@ -65,7 +65,7 @@ class LocalNode(Node):
             self._is_watched = False
             self._process.kill()
             self._process.wait()
-        if hasattr(self, "_connection"):
+        if hasattr(self, "_client"):
             # Messages that were posted to a killed node are lost by design.
             with suppress(HuddleError):
                 self.close()
@@ -76,7 +76,7 @@ class LocalNode(Node):
         self.kill()
         self._check()
         self._start()
-        self._connection = Connection(self.path)
+        self._open()
 
     def _launch(self, *options: str) -> None:
         self._start(*options)
@@ -115,14 +115,13 @@ class LocalNode(Node):
         deadline = time.monotonic() + START_TIMEOUT
         while self.is_running and time.monotonic() < deadline:
             try:
-                connection = Connection(self.environment["HUDDLE_SOCKET"])
+                client = Node(self.environment["HUDDLE_SOCKET"], START_TIMEOUT)
             except Disconnected:
                 time.sleep(0.002)
                 continue
-            faults: list[Line] = [{"cut": self._cuts}, {"conditions": self._conditions}]
-            with closing(connection):
-                for fault in faults:
-                    connection.request({"op": "fault.set", **fault}, deadline=deadline_after(START_TIMEOUT))
+            with client:
+                client.request("fault.set", cut=self._cuts)
+                client.request("fault.set", conditions=self._conditions)
             return
 
     def _impair(self, conditions: str) -> None:

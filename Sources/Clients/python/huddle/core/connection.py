@@ -1,0 +1,162 @@
+"""A socket to a node that never blocks, and belongs to one process."""
+
+from __future__ import annotations
+
+import os
+import select
+import socket
+import struct
+import threading
+import weakref
+from collections.abc import Callable
+from contextlib import suppress
+
+from ..errors import Disconnected, HuddleError
+from .model import Line
+from .stream import Stream
+
+_all: weakref.WeakSet[Connection] = weakref.WeakSet()
+_pinned: set[Connection] = set()
+#: Keeps a fork from copying a socket that is not listed yet.
+_fork_lock = threading.RLock()
+
+
+def default_path() -> str:
+    """Returns the control socket that the `huddle` command would use."""
+    user = os.geteuid()
+    runtime = os.environ.get("XDG_RUNTIME_DIR", "")
+    if not runtime.startswith("/") and os.access(f"/run/user/{user}", os.W_OK):
+        runtime = f"/run/user/{user}"
+    folder = f"{runtime}/huddle" if runtime.startswith("/") else f"/tmp/huddle-{user}"
+    return os.environ.get("HUDDLE_SOCKET") or f"{folder}/node.sock"
+
+
+def closed_by_program() -> Disconnected:
+    return Disconnected("closed", "this program has closed the connection")
+
+
+class Connection:
+    """Moves bytes between a socket and its `stream`, for one thread at a time; any thread may close it."""
+
+    def __init__(self, path: str) -> None:
+        """Raises `BlockingIOError` while too many connections wait for the node."""
+        self.stream = Stream()
+        #: The response to the request for which it was opened.
+        self.greeting: Line = {}
+        self.owner = os.getpid()
+        #: Whether a forked process keeps it open, and so can take it over.
+        self.is_inheritable = False
+        #: Lets an event loop forget the descriptor before that is used again.
+        self.before_close: Callable[[Connection], None] | None = None
+        self.is_closed = False
+        self._is_at_end = False
+        with _fork_lock:
+            self._socket = socket.socket(socket.AF_UNIX)
+            _all.add(self)
+        # A subscription that a program simply drops is no leak to warn about. Exit handlers may still use it.
+        weakref.finalize(self, self._socket.close).atexit = False
+        self._socket.setblocking(False)
+        try:
+            self._socket.connect(path)
+        except OSError as error:
+            self.close()
+            if isinstance(error, BlockingIOError):
+                raise
+            raise Disconnected("notRunning", f"no node listens at {path}: {error}",
+                               "start one with 'huddle up --detach'") from None
+        _, owner, _ = struct.unpack("iII", self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+        # Root may control any node, but anybody can create a folder in /tmp.
+        user = os.geteuid()
+        if owner != user and (user != 0 or path.startswith("/tmp/huddle-0/")):
+            self.close()
+            raise HuddleError("foreignSocket", f"the control socket {path} belongs to user {owner}",
+                              "set XDG_RUNTIME_DIR to a folder of your own")
+
+    def fileno(self) -> int:
+        return self._socket.fileno()
+
+    def pin(self) -> None:
+        """Keeps garbage collection from closing it, because it holds a lock or an ephemeral value."""
+        _pinned.add(self)
+
+    def unpin(self) -> None:
+        _pinned.discard(self)
+
+    def close(self) -> None:
+        """Ends the connection, even if a forked process has a copy, and wakes those that wait on it."""
+        self.is_closed = True
+        self.unpin()
+        if self.owner == os.getpid():
+            if self.before_close:
+                self.before_close(self)
+            with suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
+        self._socket.close()
+
+    def check(self) -> None:
+        """Raises `Disconnected` if nothing more will be read."""
+        if self.is_closed:
+            raise closed_by_program()
+        if self._is_at_end:
+            raise Disconnected("closed", "the connection to the node is closed", "check that the node runs")
+
+    def read(self) -> bool:
+        """Appends what has arrived to the stream, and returns whether there was anything."""
+        data = self.stream.buffer()
+        size = len(data)
+        try:
+            # No bytecode runs between the system call and the record of its result.
+            any(map(data.extend, map(self._socket.recv, [1 << 16])))
+        except BlockingIOError:
+            return False
+        except OSError:
+            pass
+        if len(data) == size:
+            self._is_at_end = True
+            self.unpin()
+        return not self._is_at_end
+
+    def write(self) -> bool:
+        """Writes as much of the stream's output as the socket takes, and returns whether that was all."""
+        output = self.stream.output
+        for key, (data, sizes) in list(output.items()):
+            while (written := sum(sizes)) < len(data):
+                try:
+                    # No bytecode runs between the system call and the record of its result.
+                    sizes.extend(map(self._socket.send, [memoryview(data)[written:]], [socket.MSG_NOSIGNAL]))
+                except BlockingIOError:
+                    return False
+                except OSError:
+                    # The node's last lines may answer other requests, or say why it has closed.
+                    while self.read():
+                        pass
+                    self._is_at_end = True
+                    self.check()
+            del output[key]
+        return True
+
+    def poller(self, events: int) -> select.poll | None:
+        """Returns an object that waits for these events or the end; `None` once it is closed."""
+        poll = select.poll()
+        try:
+            poll.register(self._socket, events)
+        except ValueError:
+            return None
+        return poll
+
+    def has_ended(self, within: float = 0) -> bool:
+        """Whether either side has closed, although lines may be left to read."""
+        poller = self.poller(select.POLLHUP)
+        return poller is None or bool(poller.poll(within * 1000))
+
+
+def _close_in_child() -> None:
+    """A child's copy of a socket would keep its parent's locks and presence after the parent's death."""
+    _fork_lock.release()
+    for connection in list(_all):
+        if not connection.is_inheritable:
+            connection.close()
+
+
+os.register_at_fork(before=_fork_lock.acquire, after_in_parent=_fork_lock.release,
+                    after_in_child=_close_in_child)

@@ -1,0 +1,98 @@
+"""The basic steps on a connection: opening it, and getting the response to a request."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+
+from ..errors import Disconnected, Timeout, from_response
+from .connection import Connection
+from .driver import Driver, deadline_after, remaining
+from .model import Line
+
+#: Makes the first requests on a new connection, and returns its greeting.
+Setup = Callable[[Driver, Connection], Awaitable[Line]]
+RETRY_INTERVAL = 0.1
+
+
+@dataclass
+class Settings:
+    path: str
+    timeout: float = 30
+    reconnect: bool = False
+
+    def deadline(self) -> float:
+        return deadline_after(self.timeout)
+
+
+async def pause(driver: Driver, deadline: float) -> bool:
+    """Waits before another attempt; returns `False` if there is no time left for one."""
+    has_time = remaining(deadline) > 0
+    await driver.wakeup().wait(min(deadline, deadline_after(RETRY_INTERVAL)))
+    return has_time
+
+
+async def connect(driver: Driver, path: str, deadline: float) -> Connection:
+    while True:
+        try:
+            return Connection(path)
+        except BlockingIOError:
+            if not await pause(driver, deadline):
+                raise Timeout("timeOut", "the node did not accept a connection in time") from None
+
+
+async def establish(driver: Driver, settings: Settings, setup: Setup, deadline: float) -> Connection:
+    """Opens and sets up a connection; a client that reconnects waits for its node."""
+    while True:
+        connection = None
+        try:
+            connection = await connect(driver, settings.path, deadline)
+            connection.greeting = await setup(driver, connection)
+            return connection
+        except BaseException as error:
+            if connection:
+                connection.close()
+            if not (isinstance(error, Disconnected) and settings.reconnect and await pause(driver, deadline)):
+                raise
+
+
+async def read_more(driver: Driver, connection: Connection, deadline: float) -> None:
+    connection.check()
+    if not await driver.read(connection, deadline):
+        raise Timeout("timeOut", "nothing arrived from the node in time")
+
+
+async def drain(driver: Driver, connection: Connection) -> None:
+    """Dispatches all that has arrived, and raises `Disconnected` if that includes the end."""
+    while True:
+        while connection.stream.dispatch():
+            pass
+        connection.check()
+        if not await driver.read(connection, 0):
+            return
+
+
+async def exchange(driver: Driver, connection: Connection, fields: bytes, deadline: float,
+                   payloads: Sequence[bytes] = ()) -> Line:
+    """Returns the response to a request, or raises its error."""
+    stream = connection.stream
+    number = stream.new_id()
+    try:
+        stream.request(number, fields, payloads)
+        while not connection.write() and number in stream.output:
+            if not await driver.wait_until_writable(connection, deadline):
+                raise Timeout("timeOut", "the node did not take the request in time")
+        while (line := stream.response(number)) is None:
+            await read_more(driver, connection, deadline)
+    except Timeout as error:
+        error.may_take_effect = stream.has_begun(number)
+        raise
+    except Disconnected as error:
+        if (line := stream.response(number)) is None:
+            error.may_take_effect = number not in stream.output
+            raise
+    finally:
+        stream.forget(number)
+    if "error" in line:
+        raise from_response(line["error"])
+    return line

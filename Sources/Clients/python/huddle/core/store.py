@@ -1,0 +1,42 @@
+"""Reads and writes of a session's values."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+
+from ..errors import HuddleError
+from .model import Line, Value
+
+
+class Store:
+    """Reads see every write that the room has acknowledged, unless they are `local`."""
+
+    def __init__(self, request: Callable[..., Awaitable[Line]], session: str | None) -> None:
+        self._request = request
+        self._session = session
+
+    async def get(self, key: str, *, local: bool = False) -> Value | None:
+        """Returns a key's value, or `None` if it has none."""
+        try:
+            return Value.parse(await self._request("values.get", key=key, session=self._session, local=local))
+        except HuddleError as error:
+            if error.code == "noValue":
+                return None
+            raise
+
+    async def all(self, *, local: bool = False, prefix: str | None = None) -> dict[str, Value]:
+        """Returns every key with its value, or those that begin with `prefix`."""
+        response = await self._request("values.list", session=self._session, local=local, prefix=prefix)
+        return {entry["key"]: Value.parse(entry) for entry in response["values"]}
+
+    async def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
+                  if_absent: bool = False, ephemeral: bool = False) -> str:
+        """Writes a value and returns its revision; raises `Conflict` if a condition does not hold."""
+        content = {"value": value} if isinstance(value, str) else {"value": value.hex(), "encoding": "hex"}
+        response = await self._request("values.set", key=key, session=self._session, ifRevision=if_revision,
+                                       ifAbsent=if_absent or None, ephemeral=ephemeral or None, **content)
+        return str(response["revision"])
+
+    async def delete(self, key: str, *, if_revision: str | None = None) -> None:
+        """Deletes a value, which must exist."""
+        await self._request("values.delete", key=key, session=self._session, ifRevision=if_revision)
