@@ -96,6 +96,24 @@ struct SessionTests {
         #expect(typed.drain().map(\.value) == [Names()])
     }
 
+    @Test(
+        "a write that is in flight when its node stops or leaves may take effect",
+        arguments: [false, true]
+    )
+    func writeInFlight(leaves: Bool) async throws {
+        let stage = try await Stage(3, .majority)
+        let write = try await stage.start(2) { try await $0.values.set("order", to: [1]) }
+        await stage.advance(0.001)
+        let node = stage.members[2].node
+        try await stage.wait { leaves ? try await node.room?.leave() : await node.stop() }
+        let error = await #expect(throws: ValueError.self) { try await write.value }
+        #expect(try await stage.run(0) { try await $0.values.current("order")?.bytes } == [1])
+        guard case .failed(let cause)? = error else {
+            throw Violation(description: "the write was refused")
+        }
+        #expect(cause.mayTakeEffect)
+    }
+
     @Test("the lists of participants begin with the present one")
     func participantLists() async throws {
         let stage = try await Stage(2)
