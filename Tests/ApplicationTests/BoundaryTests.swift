@@ -53,6 +53,35 @@ struct BoundaryTests {
         try await expectWorking(stage)
     }
 
+    @Test("no interval of a sequence traps", arguments: durations)
+    func intervals(_ time: Duration) async throws {
+        func numbers() -> AsyncStream<Int> { AsyncStream { $0.yield(1) } }
+        let readers = [
+            Task {
+                for try await number in numbers().debounced(for: time) { #expect(number == 1) }
+            },
+            Task {
+                for try await number in numbers().throttled(for: time) { #expect(number == 1) }
+            },
+        ]
+        try await Task.sleep(for: .milliseconds(20))
+        for reader in readers {
+            reader.cancel()
+            try await reader.value
+        }
+    }
+
+    @Test("no duration of a simulation traps", arguments: durations)
+    func simulatedTimes(_ time: Duration) async throws {
+        let faults = RandomFaults().schedule(seed: 1, nodeCount: 3, within: time)
+        #expect(faults.allSatisfy { $0.start + $0.length <= time })
+        let stage = try await Stage(2)
+        try? await stage.simulation.settle(within: time)
+        try? await stage.members[0].run(within: time) {}
+        stage.members[1].pause(for: time)
+        await stage.simulation.advance(by: min(time, .seconds(1)))
+    }
+
     @Test("no count traps", arguments: counts)
     func numbers(_ count: Int) async throws {
         let stage = try await Stage(2)

@@ -1,5 +1,6 @@
 """Boundary values in every field of every request; HUDDLE_BOUNDARY_SEEDS=FIRST..LAST selects other seeds."""
 
+import json
 import random
 import re
 import select
@@ -70,7 +71,7 @@ def test_no_request_ends_a_node(mesh, tmp_path, monkeypatch, seed):
                     client.ask(op="lock.acquire", name="n")
                 if "subscription" in request:
                     client.ask(op="messages.subscribe", channel="c", acknowledge=True)
-                client.send(**request)
+                client.socket.sendall(json.dumps(request).encode() + b"\n")
                 # Some requests rightly wait, such as for their payload.
                 if select.select([client.socket], [], [], 0.1)[0] and b'"ok"' in client.file.readline():
                     accepted.add(request["op"])

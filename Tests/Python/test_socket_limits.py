@@ -15,7 +15,7 @@ from support import RawClient, run, waiter_count
 
 def fill(node):
     """Each byte takes six in JSON."""
-    values = {f"{number:02}": bytes(16_382) for number in range(64)}
+    values = {f"{number:02}": bytes(16_300) for number in range(64)}
     for key, value in values.items():
         node.values.set(key, value)
     return values
@@ -39,7 +39,7 @@ def test_a_list_that_is_read_slowly_shows_one_state_before_later_events(mesh):
         client.send(op="subscribe", topic="values", initial=True)
         client.file.peek(1)
         ada.values.set("63", "\x7f\x9b")
-        assert {len(entry["value"]) for entry in client.line()["values"]} == {16_382}
+        assert {len(entry["value"]) for entry in client.line()["values"]} == {16_300}
         assert b'"value":"\\u007f\\u009b"' in client.file.readline()
 
 

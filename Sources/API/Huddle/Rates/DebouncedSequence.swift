@@ -12,7 +12,7 @@ extension AsyncSequence where Self: Sendable, Element: Sendable {
 
     /// The newest element once nothing has come for `interval` of the continuous clock.
     public func debounced(for interval: Duration) -> DebouncedSequence<Self, ContinuousClock> {
-        debounced(for: interval, clock: ContinuousClock())
+        debounced(for: interval.clampedForClock, clock: ContinuousClock())
     }
 }
 

@@ -110,3 +110,8 @@ final class Reading: Sendable {
 
     deinit { task.cancel() }
 }
+
+extension Duration {
+    /// At most 31 years, because the system's clock traps on a deadline that is too distant.
+    var clampedForClock: Duration { min(max(self, .zero), .seconds(1_000_000_000)) }
+}

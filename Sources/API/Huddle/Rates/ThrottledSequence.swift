@@ -23,7 +23,7 @@ extension AsyncSequence where Self: Sendable, Element: Sendable {
         for interval: Duration,
         latest: Bool = true
     ) -> ThrottledSequence<Self, ContinuousClock> {
-        throttled(for: interval, latest: latest, clock: ContinuousClock())
+        throttled(for: interval.clampedForClock, latest: latest, clock: ContinuousClock())
     }
 }
 
