@@ -82,9 +82,9 @@ class Client:
                               f"{MESSAGE_LIMIT} bytes", "use several calls")
         fields = route(channel, names(to), session, lane, confirm, key, latest).fields(data)
         deadline = deadline_after(timeout)
-        if outbox := self._outboxes.get(os.getpid()):
+        if self._outboxes and (outbox := self._outboxes.get(os.getpid())):
             await outbox.wait(self._driver, deadline)
-        receipt = Receipt.parse(_warn(await self._publishing.request(fields, deadline, data)))
+        receipt = Receipt.parse(await self._publishing.request(fields, deadline, data))
         if to is not None and receipt.missed:
             raise NotDelivered.of(receipt)
         return receipt
@@ -118,8 +118,9 @@ class Client:
             if self._link.is_closed:
                 raise closed_by_program()
             outbox = self._outboxes.setdefault(os.getpid(), Outbox(self._driver, self._settings))
-        recipients = None if to is None else names(to)
-        return outbox.post(route(channel, recipients, session, lane), to_bytes(payload))
+        if type(payload) is not bytes or len(payload) > MESSAGE_LIMIT:
+            payload = to_bytes(payload)
+        return outbox.post(route(channel, None if to is None else names(to), session, lane), payload)
 
     async def flush(self, timeout: float | None = None) -> None:
         if outbox := self._outboxes.get(os.getpid()):

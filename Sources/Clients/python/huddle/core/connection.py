@@ -15,6 +15,7 @@ from ..errors import Disconnected, HuddleError
 from .model import Line
 from .stream import Stream
 
+_SEND_FLAGS = (int(socket.MSG_NOSIGNAL),)
 _all: weakref.WeakSet[Connection] = weakref.WeakSet()
 _pinned: set[Connection] = set()
 #: Keeps a fork from copying a socket that is not listed yet.
@@ -121,9 +122,10 @@ class Connection:
         output = self.stream.output
         for key, (data, sizes) in list(output.items()):
             while (written := sum(sizes)) < len(data):
+                rest = memoryview(data)[written:] if written else data
                 try:
                     # No bytecode runs between the system call and the record of its result.
-                    sizes.extend(map(self._socket.send, [memoryview(data)[written:]], [socket.MSG_NOSIGNAL]))
+                    sizes.extend(map(self._socket.send, (rest,), _SEND_FLAGS))
                 except BlockingIOError:
                     return False
                 except OSError:
@@ -139,7 +141,7 @@ class Connection:
         """Returns an object that waits for these events or the end; `None` once it is closed."""
         poll = select.poll()
         try:
-            poll.register(self._socket, events)
+            poll.register(self._socket.fileno(), events)
         except ValueError:
             return None
         return poll

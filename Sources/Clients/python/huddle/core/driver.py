@@ -88,7 +88,10 @@ def run_in_thread(name: str, steps: Callable[[], Coroutine[Any, Any, None]]) -> 
 
 def _timeout(deadline: float) -> float:
     """Returns the seconds for a lock or for `poll`, whose longest wait is 24 days."""
-    return -1 if deadline == NEVER else min(remaining(deadline), 2e6)
+    if deadline == NEVER:
+        return -1
+    seconds = deadline - time.monotonic()
+    return 0 if seconds < 0 else seconds if seconds < 2e6 else 2e6
 
 
 def _wait(connection: Connection, event: int, deadline: float) -> bool:
@@ -132,6 +135,7 @@ class _ThreadTurns:
 
 class _BlockingDriver:
     is_concurrent = False
+    caller = staticmethod(threading.current_thread)
 
     async def read(self, connection: Connection, deadline: float) -> bool:
         if is_ready := _wait(connection, select.POLLIN, deadline):
@@ -146,9 +150,6 @@ class _BlockingDriver:
 
     def turns(self) -> Turns:
         return _ThreadTurns()
-
-    def caller(self) -> Any:
-        return threading.current_thread()
 
     def speaks_for(self, caller: Any) -> bool:
         return caller is threading.current_thread() or not caller.is_alive()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sys
-from contextlib import suppress
 from functools import lru_cache
 
 from ..errors import Disconnected, HuddleError, from_response
@@ -143,8 +142,9 @@ class Inbox:
         """Returns `False` if the node has gone; what is left at the deadline goes with the next call."""
         connection = self.feed.connection
         connection.stream.acknowledge(connection.greeting["subscription"])
-        with suppress(Disconnected):
+        try:
             while not connection.write() and await self._driver.wait_until_writable(connection, deadline):
                 pass
-            return True
-        return False
+        except Disconnected:
+            return False
+        return True

@@ -54,6 +54,8 @@ class Outbox:
     async def wait(self, driver: Driver, deadline: float) -> None:
         """Waits until the node has answered for the messages so far."""
         queue = self._queue
+        if queue.is_settled:
+            return
         goal = queue.posted
         try:
             if not await queue.changes.wait_until(driver, lambda: queue.answered >= goal, deadline):

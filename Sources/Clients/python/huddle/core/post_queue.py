@@ -66,6 +66,11 @@ class PostQueue:
         with self._lock:
             return next(iter(self._sent), self._taken)
 
+    @property
+    def is_settled(self) -> bool:
+        with self._lock:
+            return not self._queued and not self._sent
+
     def has_space(self, payload: bytes) -> bool:
         return not self._queued or self._queued_bytes + len(payload) + OVERHEAD <= QUEUE_LIMIT
 
@@ -89,8 +94,8 @@ class PostQueue:
                 self._is_sender_idle = False
             self._queued_bytes = total
             if queued:
-                _, last_route, payloads = queued[-1]
-                if last_route is route and len(payloads) < BATCH_LIMIT and not (
+                payloads = queued[-1].payloads
+                if queued[-1].route is route and len(payloads) < BATCH_LIMIT and not (
                         route.is_fast and max(len(payload), len(payloads[0])) > FAST_BATCH_BYTES):
                     payloads.append(payload)
                     return True

@@ -51,7 +51,7 @@ class Stream:
 
     def response(self, number: int) -> Line | None:
         """Dispatches the lines up to a request's response, and returns that if it has been read."""
-        while self._responses[number] is None and self.dispatch():
+        while self._responses[number] is None and self._input[2] < len(self._input[0]) and self.dispatch():
             pass
         return self._responses[number]
 
@@ -60,7 +60,7 @@ class Stream:
         return number not in self.output or bool(self.output[number][1])
 
     def forget(self, number: int) -> None:
-        if not self.has_begun(number):
+        if self.output and not self.has_begun(number):
             del self.output[number]
         self._responses.pop(number, None)
 
