@@ -17,6 +17,7 @@ def test_everything_but_a_lock_returns_without_a_call(mesh, how, policy):
     ada, bob, _ = mesh.start("ada", "bob", "cy", policy=policy)
     for key in "same", "changed", "deleted":
         ada.values.set(f"w/{key}", "old")
+    bob.values.all()
     with huddle.connect(bob.path, reconnect=True) as node, node.subscribe("c") as inbox, \
             node.values.watch(prefix="w/") as watch, node.lock("x") as lock, ada.subscribe("out") as out:
         for key in "given up", "taken", "kept":
@@ -40,6 +41,7 @@ def test_everything_but_a_lock_returns_without_a_call(mesh, how, policy):
         assert inbox.receive(60).text == "again" and inbox.gaps
         assert out.receive(60).text == "during the outage"
         assert [value.text for value in node.values.all(prefix="p/").values()] == ["mine", "new"]
+        assert select.select([watch], [], [], 60)[0]
         changes = [watch.receive(60) for _ in range(3)]
         assert {key: value and value.text for key, value in changes} == {
             "w/added": "new", "w/changed": "new", "w/deleted": None}
@@ -64,6 +66,23 @@ def test_an_uncertain_write_is_not_repeated(mesh):
         error = writing.exception(60)
         assert isinstance(error, huddle.Disconnected) and error.may_take_effect
         assert reading.result(60).text == "shipped"
+
+
+def test_an_ephemeral_write_that_succeeds_after_its_timeout_is_restored(mesh):
+    ada, = mesh.start("ada")
+    with huddle.connect(ada.path, reconnect=True) as node:
+        node.values.set("old", "idle", ephemeral=True)
+        ada.pause()
+        node.timeout = 0.1
+        for key in "old", "new":
+            pytest.raises(huddle.Timeout, node.values.set, key, "busy", ephemeral=True)
+        node.timeout = 60
+        ada.resume()
+        mesh.wait_until(lambda: ada.values.get("new"))
+        ada.values.set("plain", "busy")
+        ada.restart()
+        node.values.set("later", "busy", ephemeral=True)
+        assert [value.text for value in ada.values.all().values()] == ["busy"] * 4
 
 
 def test_a_node_that_stays_down_is_an_error_after_the_timeout(mesh):

@@ -26,6 +26,10 @@ class Watch:
         """Returns the next key with its new value, which is `None` after a deletion."""
         return run(self._changes.receive(deadline_after(timeout)))
 
+    def fileno(self) -> int:
+        """The descriptor for `select`; call `receive(timeout=0)` until it raises before you wait on it."""
+        return self._changes.feed.fileno()
+
     def close(self) -> None:
         self._changes.feed.close()
 

@@ -73,11 +73,13 @@ async def drain(driver: Driver, connection: Connection) -> None:
 
 
 async def exchange(driver: Driver, connection: Connection, fields: bytes, deadline: float,
-                   payloads: Sequence[bytes] = ()) -> Line:
+                   payloads: Sequence[bytes] = (), observer: Callable[[Line], None] | None = None) -> Line:
     """Returns the response to a request, or raises its error."""
     stream = connection.stream
     number = stream.new_id()
     try:
+        if observer:
+            stream.observers[number] = observer
         stream.request(number, fields, payloads)
         while not connection.write() and number in stream.output:
             if not await driver.wait_until_writable(connection, deadline):

@@ -61,6 +61,11 @@ class Link:
     async def _connect(self, deadline: float) -> Connection:
         return await connect(self._driver, self._settings.path, deadline)
 
+    async def _retire(self, connection: Connection) -> None:
+        with suppress(Disconnected):
+            await drain(self._driver, connection)
+        self._keep_events(connection)
+
     def _reset(self) -> None:
         self._connection: Connection | None = None
         self._events: deque[Line] = deque(maxlen=EVENT_LIMIT)
@@ -84,9 +89,7 @@ class Link:
                 deadline = min(deadline, self._settings.deadline())
                 if connection and connection is self._connection and connection.has_ended():
                     self._connection = None
-                    with suppress(Disconnected):
-                        await drain(self._driver, connection)
-                    self._keep_events(connection)
+                    await self._retire(connection)
                 elif not await pause(self._driver, deadline):
                     raise
         self.close()

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import logging
 import os
+from contextlib import suppress
 
-from ..errors import Conflict, HuddleError
+from ..errors import Conflict, Disconnected, HuddleError
 from .connection import Connection
 from .driver import NEVER, Driver, deadline_after
 from .encoding import encode
-from .exchange import exchange, pause
+from .exchange import drain, exchange, pause
 from .link import Link
 from .model import Line
 from .restorer import Restorer, is_transient
@@ -28,19 +29,24 @@ class Presence(Link):
     def concerns(self, request: Line) -> bool:
         if request["op"] not in ("values.set", "values.delete"):
             return False
-        return bool(request.get("ephemeral")) or self._owner == os.getpid() and _place(request) in self._owned
+        is_own = _place(request) in self._owned or _place(request) in self._unanswered
+        return bool(request.get("ephemeral")) or is_own and self._owner == os.getpid()
 
     async def write(self, request: Line, deadline: float) -> Line:
+        fields = encode(request)
+
         async def write(connection: Connection) -> Line:
             try:
                 self._writes.add(id(request))
-                response = await exchange(self._driver, connection, encode(request), deadline)
-                self._record(request, response)
-                return response
-            except BaseException as error:
+                # From its end on, the connection belongs to the restoring thread.
+                if connection.has_ended():
+                    raise Disconnected("closed", "the connection to the node is closed")
+                self._unanswered.add(_place(request))
+                return await exchange(self._driver, connection, fields, deadline,
+                                      observer=lambda response: self._record(request, response))
+            except HuddleError as error:
                 # A value that may have been deleted must not come back.
-                gone = not isinstance(error, HuddleError) or error.may_take_effect or error.code == "noValue"
-                if gone and not request.get("ephemeral"):
+                if not request.get("ephemeral") and (error.may_take_effect or error.code == "noValue"):
                     self._owned.pop(_place(request), None)
                 raise
             finally:
@@ -57,6 +63,8 @@ class Presence(Link):
         super()._reset()
         #: For each value, the request that would write it again if it is unchanged.
         self._owned: dict[tuple[str, str], Line] = {}
+        self._unanswered: set[tuple[str, str]] = set()
+        #: The writes whose callers are using the connection.
         self._writes: set[int] = set()
         self._restorer: Restorer | None = None
 
@@ -65,12 +73,19 @@ class Presence(Link):
             first = await super()._connect(deadline)
             if not self._restorer:
                 self._latest = first
+                self._restored = first
                 self._restorer = Restorer(self._settings.path, first, self._restore)
         if self._latest.has_ended():
             self._latest = await self._restorer.successor(self._driver, self._latest, deadline)
         return self._latest
 
+    async def _retire(self, connection: Connection) -> None:
+        """Leaves the last responses to `_restore`."""
+
     def _record(self, request: Line, response: Line) -> None:
+        self._unanswered.discard(_place(request))
+        if "error" in response:
+            return
         if request.get("ephemeral"):
             conditions = {"ifAbsent": None, "expect": None, "ifRevision": response["revision"]}
             self._owned[_place(request)] = {**request, **conditions}
@@ -78,9 +93,13 @@ class Presence(Link):
             self._owned.pop(_place(request), None)
 
     async def _restore(self, driver: Driver, connection: Connection) -> Line:
-        # The response to a write may still be on its way to the caller.
         while self._writes and not connection.is_closed:
             await pause(driver, NEVER)
+        connection.check()
+        # A write may have succeeded after its caller gave up.
+        with suppress(Disconnected):
+            await drain(driver, self._restored)
+        self._restored = connection
         expiry = deadline_after(EXPIRY)
         missing = list(self._owned.values())
         is_last = False

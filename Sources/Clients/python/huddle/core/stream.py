@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from .model import Line
 
@@ -29,6 +29,8 @@ class Stream:
         self.events: dict[int, Line] = {}
         #: The requests that are not written yet, each with the sizes of its parts that are.
         self.output: dict[int, tuple[bytes, list[int]]] = {}
+        #: Each gets the response to its request, even after the caller has stopped waiting.
+        self.observers: dict[int, Callable[[Line], None]] = {}
         self._responses: dict[int, Line | None] = {}
         self._input: Input = (bytearray(), 0, 0, 0)
         #: The last header of a message and its parsed form; most headers repeat it.
@@ -62,6 +64,7 @@ class Stream:
     def forget(self, number: int) -> None:
         if self.output and not self.has_begun(number):
             del self.output[number]
+            self.observers.pop(number, None)
         self._responses.pop(number, None)
 
     @property
@@ -114,6 +117,9 @@ class Stream:
         if (frame := self.peek()) is None:
             return False
         line, payload, rest = frame
+        if self.observers and line.get("id") in self.observers:
+            self.observers[line["id"]](line)
+            del self.observers[line["id"]]
         if "event" in line:
             self.events[rest[1] + rest[2]] = line
             if len(self.events) > EVENT_LIMIT:
