@@ -97,6 +97,20 @@ def test_a_node_that_stays_down_is_an_error_after_the_timeout(mesh):
         assert isinstance(reading.exception(60), huddle.Disconnected)
 
 
+def test_a_request_waits_for_the_majority_after_a_restart_of_all(mesh):
+    ada, bob, _ = mesh.start("ada", "bob", "cy", policy="majority")
+    ada.pause()
+    bob.pause()
+    for member in mesh.nodes:
+        member.kill()
+    bob.restart()
+    with huddle.connect(bob.path, reconnect=True) as node, ThreadPoolExecutor() as pool:
+        writing = pool.submit(node.values.set, "k", "v")
+        assert pytest.raises(huddle.HuddleError, bob.values.set, "k", "v").value.code == "suspended"
+        ada.restart()
+        assert writing.result(60) == ada.values.get("k").revision
+
+
 def test_restarts_leave_no_thread_or_descriptor_behind(mesh):
     def usage():
         gc.collect()

@@ -105,19 +105,19 @@ def test_a_write_without_an_answer_says_that_it_may_take_effect(mesh):
     assert isinstance(huddle.errors.from_response(error), huddle.Timeout)
 
 
-def test_a_request_waits_for_a_node_that_resumes_its_room(mesh):
-    ada, _ = mesh.start("ada", "bob")
-    ada.values.set("k", "v")
-    ada.kill()
-    # The room takes several round trips to resume.
-    mesh.impair("delay 50ms", "bob")
+@pytest.mark.parametrize("is_alone", [False, True])
+def test_a_request_waits_for_a_node_that_resumes_its_room(mesh, is_alone):
+    ada, bob = mesh.start("ada", "bob")
+    revision = bob.values.set("k", "v")
+    bob.kill()
+    ada.kill() if is_alone else mesh.impair("delay 50ms", ada)
     with ThreadPoolExecutor() as pool:
-        starting = pool.submit(ada.restart)
+        starting = pool.submit(bob.restart)
         client = None
         while not client:
             with suppress(huddle.Disconnected):
-                client = huddle.connect(ada.path)
-        assert client.values.get("k").text == "v"
+                client = huddle.connect(bob.path)
+        assert client.values.set("k", "w") != revision
         starting.result()
 
 

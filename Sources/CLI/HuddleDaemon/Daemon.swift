@@ -70,7 +70,17 @@ package actor Daemon: LoopActor {
     }
 
     /// Reports that the node has entered its room at startup, or has given that up.
-    package func didEnterRoom() async { await services.gate.open() }
+    package func didEnterRoom() async {
+        await services.tasks.run { [node, gate = services.gate] in
+            // Under this policy, a node is suspended only while it looks for the others after a restart.
+            while let room = await node.room, await room.policy == .available,
+                await room.view?.isUsable != true,
+                await node.storeFailure == nil,
+                (try? await node.pause(for: .milliseconds(20))) != nil
+            {}
+            await gate.open()
+        }
+    }
 
     /// Notes that the node's room was just made and is nobody's yet.
     package func noteUnused(room: String) async { await services.rooms.noteUnused(room) }

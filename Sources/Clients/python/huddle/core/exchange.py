@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
-from ..errors import Disconnected, Timeout, from_response
+from ..errors import Disconnected, HuddleError, Timeout, from_response
 from .connection import Connection
 from .driver import Driver, deadline_after, remaining
 from .model import Line
@@ -24,12 +24,16 @@ class Settings:
     def deadline(self) -> float:
         return deadline_after(self.timeout)
 
+    def waits_out(self, error: BaseException) -> bool:
+        """Whether the error is part of a restart: the node is down, or has not found its majority yet."""
+        is_suspended = isinstance(error, HuddleError) and error.code == "suspended"
+        return self.reconnect and (is_suspended or isinstance(error, Disconnected))
+
 
 async def pause(driver: Driver, deadline: float) -> bool:
     """Waits before another attempt; returns `False` if there is no time left for one."""
-    has_time = remaining(deadline) > 0
     await driver.wakeup().wait(min(deadline, deadline_after(RETRY_INTERVAL)))
-    return has_time
+    return remaining(deadline) > 0
 
 
 async def connect(driver: Driver, path: str, deadline: float) -> Connection:
@@ -52,7 +56,7 @@ async def establish(driver: Driver, settings: Settings, setup: Setup, deadline: 
         except BaseException as error:
             if connection:
                 connection.close()
-            if not (isinstance(error, Disconnected) and settings.reconnect and await pause(driver, deadline)):
+            if not (settings.waits_out(error) and await pause(driver, deadline)):
                 raise
 
 

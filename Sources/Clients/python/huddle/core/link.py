@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
-from ..errors import Disconnected
+from ..errors import Disconnected, HuddleError
 from .connection import Connection, closed_by_program
 from .driver import Driver, Result
 from .exchange import Settings, connect, drain, exchange, pause
@@ -82,8 +82,8 @@ class Link:
                 opened = await self._connect(deadline)
                 # Another task may have connected meanwhile.
                 self._connection = self._connection or opened
-            except Disconnected as error:
-                if not self._settings.reconnect or error.may_take_effect and not is_repeatable:
+            except HuddleError as error:
+                if not self._settings.waits_out(error) or error.may_take_effect and not is_repeatable:
                     raise
                 # Even a request without a timeout does not wait for its node for ever.
                 deadline = min(deadline, self._settings.deadline())
