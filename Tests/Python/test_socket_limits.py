@@ -121,8 +121,19 @@ def test_a_request_waits_for_a_node_that_resumes_its_room(mesh, is_alone):
         starting.result()
 
 
-def test_a_crash_leaves_a_line_in_the_log(mesh, monkeypatch):
-    monkeypatch.setenv("SWIFT_BACKTRACE", "enable=no")
+def test_a_node_that_has_resumed_alone_takes_a_write_at_once(mesh):
+    ada, bob, cy = mesh.start("ada", "bob", "cy")
+    for _ in range(4):
+        for node in mesh.nodes:
+            node.kill()
+        cy.restart()
+        assert cy.values.set("k", "v")
+        ada.restart()
+        bob.restart()
+        mesh.settle()
+
+
+def test_a_crash_leaves_a_line_in_the_log(mesh):
     ada, = mesh.start("ada")
     os.kill(ada.status()["node"]["pid"], signal.SIGILL)
     mesh.wait_until(lambda: not ada.is_running)

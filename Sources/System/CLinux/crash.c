@@ -21,15 +21,20 @@ static char *append_number(char *end, uint64_t number) {
 }
 
 // The heap may be damaged or locked, so nothing here allocates.
-static void report(int number) {
+static void report(int number, siginfo_t *info, void *context __attribute__((unused))) {
     char line[128];
     char *end = stpcpy(stpcpy(line, "huddle: the node has crashed with "), names[number]);
     end = append_number(stpcpy(end, " at Unix time "), (uint64_t)time(NULL));
     end = stpcpy(end, "; its call stack follows\n");
     void *frames[12];
     if (write(2, line, (size_t)(end - line)) > 0) backtrace_symbols_fd(frames, backtrace(frames, 12), 2);
-    sigaction(number, &previous[number], NULL);
-    raise(number);
+    if (info->si_code > 0 && number != SIGTRAP) {
+        // The instruction faults again, so a sanitizer or Swift's backtracer sees the original context.
+        sigaction(number, &previous[number], NULL);
+    } else {
+        signal(number, SIG_DFL);
+        raise(number);
+    }
 }
 
 void linux_report_crashes(void) {
@@ -38,7 +43,7 @@ void linux_report_crashes(void) {
     backtrace(&frame, 1);
     stack_t stack = {.ss_sp = signal_stack, .ss_size = sizeof signal_stack}, present;
     if (sigaltstack(NULL, &present) == 0 && present.ss_flags & SS_DISABLE) sigaltstack(&stack, NULL);
-    struct sigaction action = {.sa_handler = report, .sa_flags = SA_ONSTACK};
+    struct sigaction action = {.sa_sigaction = report, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     for (int number = 1; number < NSIG; number++) {
         if (names[number]) sigaction(number, &action, &previous[number]);
     }
