@@ -43,6 +43,12 @@ def test_a_descendant_in_another_session_ends_before_the_lock_passes_on(mesh, vi
             assert not is_running(orphan) and not is_running(command)
 
 
+def test_a_crash_behind_a_shell_ends_the_workers_too(mesh):
+    ada, = mesh.start("ada")
+    result = run(ada, "lock", "x", "--", "sh", "-c", "sh -c 'sleep 600 >&- 2>&- & echo $!; kill -9 $$'; exit")
+    assert result.returncode == 137 and not is_running(int(result.stdout))
+
+
 def test_what_a_normal_exit_leaves_behind_runs_on_without_the_lock(mesh):
     ada, = mesh.start("ada")
     orphan = int(run(ada, "lock", "x", "--", "sh", "-c", "sleep 600 >&- 2>&- & echo $!").stdout)

@@ -105,7 +105,9 @@ struct SupervisedCommand {
         if waitReadable([witness], within: .milliseconds(100))[0] {
             _ = waitReadable([descriptor], within: .milliseconds(20))
         }
-        if let signal = child.signal ?? stopRequest?.signal {
+        // A shell that wraps the real command reports its death as an exit status.
+        let reported: Int32? = (1...SIGSYS).first { Signals.exitCode($0) == child.status }
+        if let signal = child.signal ?? reported ?? stopRequest?.signal {
             terminate(
                 within: Self.stopSignals.contains(signal) ? grace : min(grace, Self.shortGrace)
             )
