@@ -21,7 +21,7 @@ from support import HUDDLE, ROOT, is_running, run, started, stop, waiter_count
 DEFAULTS = ["env", "--default-signal"]
 LOCK = [*DEFAULTS, HUDDLE, "lock", "x", "--"]
 ECHO = """import os, signal
-numbers = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2}
+numbers = signal.valid_signals()
 signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
 print(os.getpid())
 while True: print(int(signal.sigwait(numbers)))
@@ -62,7 +62,10 @@ def test_each_signal_reaches_the_command_once(mesh, send):
     ada, = mesh.start("ada")
     with started(ada, *LOCK, sys.executable, "-uc", ECHO, start_new_session=True) as holder:
         holder.stdout.readline()
-        for number in [signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGUSR1] * 4:
+        common = [signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGUSR1]
+        rare = [signal.SIGABRT, signal.SIGPWR, signal.SIGXCPU, signal.SIGTTIN, signal.SIGTTOU,
+                signal.SIGRTMIN, signal.SIGRTMAX]
+        for number in common * 4 + rare:
             send(holder.pid, number)
             assert int(holder.stdout.readline()) == number
             # A second copy would come before this one.
@@ -126,12 +129,30 @@ def test_ctrl_z_keeps_the_lock_and_ctrl_c_ends_the_script(mesh):
         # This outlasts a lease.
         with pytest.raises(huddle.Timeout):
             ada.lock("x", timeout=5)
+        # In the background, the job stops again as soon as it reads the terminal.
+        terminal.type("set -b; bg\n", "Stopped")
         terminal.type("fg\nsecond\n", "SECOND")
         assert "continued" not in terminal.type("\x03", "ready>")
         terminal.type("echo status $?\n", "status 130")
         with ada.lock("x", timeout=60):
             terminal.type(shlex.join(["bash", "-c", script]) + "\n", "waiting for the lock")
             assert "continued" not in terminal.type("\x03", "ready>")
+
+
+def test_ctrl_c_between_the_grant_and_the_start_ends_the_script_too(mesh):
+    ada, = mesh.start("ada")
+    for _ in range(10):
+        with started(ada, *LOCK, "sleep", "600", start_new_session=True) as holder:
+            while subprocess.run(["pgrep", "-P", str(holder.pid)], stdout=subprocess.DEVNULL).returncode:
+                assert holder.poll() is None
+            os.killpg(holder.pid, signal.SIGINT)
+            assert holder.wait(60) == -signal.SIGINT
+
+
+def test_an_interrupt_that_the_command_sends_itself_is_only_a_status(mesh):
+    ada, = mesh.start("ada")
+    with started(ada, *LOCK, "sh", "-c", "kill -INT $$") as holder:
+        assert holder.wait(60) == 128 + signal.SIGINT
 
 
 @pytest.mark.parametrize("how", ["kill", "down"])

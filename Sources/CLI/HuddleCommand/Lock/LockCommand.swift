@@ -58,11 +58,12 @@ enum LockCommand {
         )
         SignalRelay.relay(SignalRelay.controlSignals, to: channel)
         sendByte(0, to: channel)
-        let status: Int32 = waitForChild(supervisor)?.status ?? ExitCode.failure
-        switch readSome(channel, limit: 1)?.first.flatMap(LockSupervisor.Outcome.init) {
-        case .finished?: break
-        // A shell ends its script only if the child has died of the signal.
-        case .interrupted?: Signals.takeDefaultAction(for: SIGINT)
+        let exit: ChildExit? = waitForChild(supervisor)
+        let outcome: LockSupervisor.Outcome? = readSome(channel, limit: 1)?.first.flatMap(
+            LockSupervisor.Outcome.init
+        )
+        switch outcome {
+        case .finished?, .interrupted?: break
         case .lost?: throw loss("the command was ended")
         case .lostBeforeStart?: throw loss("the command was not started")
         case nil:
@@ -71,7 +72,12 @@ enum LockCommand {
                 usleep(20_000)
             }
         }
-        return status
+        // A shell ends its script only if its child has died of the signal. Until the command
+        // runs, Ctrl-C ends the supervisor instead.
+        if SignalRelay.wasInterrupted, outcome == .interrupted || exit?.signal == SIGINT {
+            Signals.takeDefaultAction(for: SIGINT)
+        }
+        return exit?.status ?? ExitCode.failure
     }
 
     private static func startSupervisor(

@@ -51,8 +51,8 @@ struct SupervisedCommand {
         }
     }
 
-    /// Whether the command has died of an interrupt from outside.
-    var wasInterrupted: Bool { exit?.signal == SIGINT && stopRequest?.signal == SIGINT }
+    /// Whether the command has died of SIGINT.
+    var wasInterrupted: Bool { exit?.signal == SIGINT }
 
     /// Passes on a signal that was meant for the command, unless it has got it too.
     mutating func forward(_ number: Int32) {
