@@ -96,6 +96,9 @@ actor NameService: LoopActor {
         return MemberDirectory(entries, known: known, owners: owners)
     }
 
+    /// The name under which a key was last seen; empty if there is none.
+    func lastName(of key: NodeID) -> String { known.name(of: key) }
+
     /// Returns the peer with this name, fingerprint or start of a fingerprint.
     func peer(_ text: String) async throws -> NodeID {
         try await directory().resolve(text, in: .peers)

@@ -48,7 +48,7 @@ actor PendingCalls: LoopActor {
             "notDelivered",
             "no subscriber has confirmed the call",
             hint:
-                "check that a member subscribes to the channel; a subscriber on this node needs 'local'",
+                "check that a member runs and subscribes to the channel; a subscriber on this node needs 'local'",
             details: JSON(encoding: PublishReceipt(receipts))
         )
         if receipts.contains(where: { $0.outcome != .noSubscriber }) {

@@ -271,8 +271,9 @@ actor Publisher: LoopActor {
     }
 
     /// Responds if that has not happened, and otherwise sends the outcomes that are new.
-    private func report(_ all: [Publication.Receipt], of number: Int) {
+    private func report(_ outcomes: [Publication.Receipt], of number: Int) {
         guard let entry = entries[number] else { return }
+        let all: [Publication.Receipt] = outcomes.map(named)
         let isInResponse: Bool = !entry.isAnswered && entry.request.confirmation != .accepted
         if let call = entry.call { calls.assumeIsolated { $0.review(call, receipts: all) } }
         answer(number, .response(entry.tag, isInResponse ? PublishReceipt(all) : nil))
@@ -290,6 +291,17 @@ actor Publisher: LoopActor {
         guard !reported.isEmpty else { return }
         let event: PublishReceipt = PublishReceipt(reported, request: entry.tag.id)
         client.link.send(.event(isComplete ? .receipt : .undelivered, event))
+    }
+
+    /// The room does not list a member that has stopped, so only the name service knows its name.
+    private func named(_ receipt: Publication.Receipt) -> Publication.Receipt {
+        guard receipt.name.isEmpty else { return receipt }
+        return Publication.Receipt(
+            node: receipt.node,
+            name: names.assumeIsolated { $0.lastName(of: receipt.node) },
+            outcome: receipt.outcome,
+            count: receipt.count
+        )
     }
 
     private func fail(_ number: Int, _ failure: ControlFailure) {
