@@ -217,5 +217,9 @@ def test_a_subscriber_counts_the_gap_when_its_publisher_crashes(mesh):
 
 
 def test_a_number_is_no_payload(mesh):
+    ada, = mesh.start("ada")
+    for call in ada.publish, ada.post, ada.values.set:
+        with pytest.raises(TypeError, match="text or bytes, not float"):
+            call("c", 1.5)
     with pytest.raises(TypeError):
-        mesh.start("ada")[0].publish("c", 5)
+        ada.publish("c", 5)

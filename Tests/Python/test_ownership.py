@@ -2,6 +2,7 @@
 
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -30,6 +31,16 @@ sys.stdin.read()
         parent.kill()
         with ada.lock("x", timeout=60):
             mesh.wait_until(lambda: not ada.values.get("here"))
+
+
+def test_a_thread_waits_for_the_loss_while_another_uses_the_lock(mesh):
+    ada, = mesh.start("ada")
+    with ThreadPoolExecutor() as pool, ada.lock("x") as lock:
+        waiting = pool.submit(lock.wait_until_lost)
+        assert all(lock.confirm() for _ in range(5)) and not waiting.done()
+        ada.kill()
+        waiting.result(60)
+        assert not lock.is_held
 
 
 def test_a_lease_runs_out_during_suspend(mesh, monkeypatch):

@@ -1,5 +1,7 @@
 """Posted messages, and subscribers on the publisher's own node."""
 
+import gc
+import os
 import signal
 import subprocess
 import sys
@@ -8,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import huddle
-from support import python, run, start_subscriber
+from support import python, run, start_subscriber, stop
 
 
 def test_posts_leave_without_a_later_call_and_keep_their_order(mesh):
@@ -114,6 +116,53 @@ def test_a_failure_costs_no_other_post_and_is_logged_and_raised(mesh, caplog):
     with pytest.raises(huddle.NotDelivered) as caught:
         ada.flush()
     assert caught.value.details.missed == {"cy": "noSubscriber", "dan": "noSubscriber"}
+
+
+def test_a_service_that_never_flushes_hears_of_a_failure_again(mesh, caplog, monkeypatch):
+    def lose_one():
+        ada.post("c", "lost", to="bob")
+        # The first waits for the outcome, and the second logs it.
+        ada.publish("other", "")
+        ada.post("other", "")
+        return caplog.text.count("not delivered to bob")
+
+    ada, _ = mesh.start("ada", "bob")
+    assert [lose_one(), lose_one()] == [1, 1]
+    monkeypatch.setattr("huddle.core.post_queue.REPORT_INTERVAL", 0)
+    assert lose_one() == 2
+    pytest.raises(huddle.NotDelivered, ada.flush)
+
+
+def test_a_pool_worker_logs_every_failure(mesh):
+    ada, _ = mesh.start("ada", "bob")
+    code = """node = huddle.connect()
+def work(_): node.post("c", "", to="bob")
+with multiprocessing.get_context("fork").Pool(1) as pool: pool.map(work, range(5))
+"""
+    with python(ada, code) as program:
+        assert program.stderr.read().count(b"not delivered to bob") == 5
+
+
+def test_a_member_that_has_stopped_is_reported_by_name(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    stop(mesh, bob, "down")
+    mesh.settle()
+    for send in ada.publish, ada.call:
+        error = pytest.raises(huddle.NotDelivered, send, "c", "", to="bob").value
+        assert error.details.missed == {"bob": "failed"}
+
+
+def test_closing_frees_the_descriptors_of_posts_without_a_garbage_collection(mesh):
+    ada, = mesh.start("ada")
+    gc.disable()
+    try:
+        before = len(os.listdir("/proc/self/fd"))
+        for _ in range(10):
+            with huddle.connect(ada.path) as node:
+                node.post("c", "")
+        mesh.wait_until(lambda: len(os.listdir("/proc/self/fd")) <= before)
+    finally:
+        gc.enable()
 
 
 def test_a_fast_post_that_is_too_large_fails_alone(mesh):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+
 from .core.driver import BLOCKING, run
 from .core.exchange import Settings
 from .core.lease import Lease
@@ -29,6 +31,12 @@ class Lock:
         After `True`, later holders see the values that this node had written before the call.
         """
         return run(self._lease.check(confirm=True))
+
+    def wait_until_lost(self) -> None:
+        """Returns when the lock is lost, or another thread has released it."""
+        # Waiting on the connection would keep other threads from using it.
+        while self.is_held:
+            time.sleep(0.05)
 
     def release(self) -> None:
         """Passes the lock on; it does nothing the second time."""

@@ -24,9 +24,17 @@ def encode(request: Line) -> bytes:
     return fields
 
 
+def view(content: bytes) -> memoryview:
+    """Returns the bytes of any buffer."""
+    try:
+        return memoryview(content)
+    except TypeError:
+        raise TypeError(f"expected text or bytes, not {type(content).__name__}") from None
+
+
 def to_bytes(payload: bytes | str) -> bytes:
     if type(payload) is not bytes:
-        payload = payload.encode() if isinstance(payload, str) else memoryview(payload).tobytes()
+        payload = payload.encode() if isinstance(payload, str) else view(payload).tobytes()
     if len(payload) > MESSAGE_LIMIT:
         raise HuddleError("tooLarge", f"a message has at most {MESSAGE_LIMIT} bytes", "split it")
     return payload

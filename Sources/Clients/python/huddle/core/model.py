@@ -59,7 +59,8 @@ class Message(NamedTuple):
 
     def reply(self, payload: bytes | str) -> Any:
         """Answers a call, from any thread and at any time; with asyncio, await the result."""
-        raise HuddleError("notACall", "nobody waits for a reply to this message", "check 'is_call' first")
+        raise HuddleError("notACall", "nobody waits for a reply to this message",
+                          "check 'is_call' first; only the process that has received a call can reply")
 
 
 class Call(Message):

@@ -102,12 +102,13 @@ class Outbox:
             except Timeout as error:
                 queue.reports.append(str(error))
             self._log_reports()
+            queue.repeat_reports()
 
     def _log_reports(self) -> None:
         """A service may never flush, and raising in `post` would blame the wrong message."""
         with suppress(IndexError):
             while report := self._queue.reports.popleft():
-                logging.getLogger("huddle").warning("huddle: a posted message may be lost: %s", report)
+                logging.getLogger("huddle").warning("huddle: posted messages may be lost: %s", report)
 
     def _is_interrupted(self, exception: BaseException | None) -> bool:
         is_ordinary = exception is None or isinstance(exception, (Exception, SystemExit, GeneratorExit))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
@@ -19,6 +20,8 @@ OVERHEAD = 64
 WINDOW = 128
 #: The fast lane refuses a whole request for one message that is too large, so larger ones go alone.
 FAST_BATCH_BYTES = 1000
+#: The log gets each kind of failure once in this many seconds, and at most this many kinds.
+REPORT_INTERVAL = 60
 REPORT_LIMIT = 64
 
 
@@ -42,8 +45,8 @@ class PostQueue:
         self.changes = Notifier()
         #: Whether a sender is running.
         self.is_open = False
-        #: Descriptions of the new kinds of failure, for the log.
-        self.reports: deque[str] = deque()
+        #: Descriptions of failures, for the log.
+        self.reports: deque[str] = deque(maxlen=REPORT_LIMIT)
         self._wake_sender = wake_sender
         # A signal handler may post too.
         self._lock = threading.RLock()
@@ -54,6 +57,7 @@ class PostQueue:
         self._is_sender_idle = False
         self._failure: HuddleError | None = None
         self._reported: set[str] = set()
+        self._reported_at = 0.0
 
     @property
     def posted(self) -> int:
@@ -149,6 +153,11 @@ class PostQueue:
                 self.is_open = False
         self.changes.notify()
 
+    def repeat_reports(self) -> None:
+        """Lets the next failure reach the log, even if an equal one has just done so."""
+        with self._lock:
+            self._reported.clear()
+
     def raise_failure(self) -> None:
         """Raises what has failed since the last call."""
         with self._lock:
@@ -161,6 +170,9 @@ class PostQueue:
 
     def _fail(self, error: HuddleError) -> None:
         """Combines the failures, so that a member that is gone for good does not hide any other."""
+        if not self._reported or time.monotonic() - self._reported_at >= REPORT_INTERVAL:
+            self._reported.clear()
+            self._reported_at = time.monotonic()
         if str(error) not in self._reported and len(self._reported) < REPORT_LIMIT:
             self._reported.add(str(error))
             self.reports.append(str(error))

@@ -46,6 +46,8 @@ class PostSender:
                 self._serve(self._connection)
             except (HuddleError, OSError) as error:
                 failure = error if isinstance(error, HuddleError) else Disconnected("closed", str(error))
+                # Its traceback would keep this sender, and its descriptors, until a garbage collection.
+                failure.__traceback__ = None
             if self._connection:
                 self._connection.close()
                 self._connection = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 
 from ..errors import HuddleError
+from .encoding import view
 from .model import Line, Value
 
 
@@ -32,7 +33,8 @@ class Store:
     async def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
                   if_absent: bool = False, ephemeral: bool = False) -> str:
         """Writes a value and returns its revision; raises `Conflict` if a condition does not hold."""
-        content = {"value": value} if isinstance(value, str) else {"value": value.hex(), "encoding": "hex"}
+        content = ({"value": value} if isinstance(value, str)
+                   else {"value": view(value).hex(), "encoding": "hex"})
         response = await self._request("values.set", key=key, session=self._session, ifRevision=if_revision,
                                        ifAbsent=if_absent or None, ephemeral=ephemeral or None, **content)
         return str(response["revision"])
