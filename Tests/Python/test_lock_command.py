@@ -21,7 +21,8 @@ from support import HUDDLE, ROOT, is_running, run, started, stop, waiter_count
 DEFAULTS = ["env", "--default-signal"]
 LOCK = [*DEFAULTS, HUDDLE, "lock", "x", "--"]
 ECHO = """import os, signal
-numbers = signal.valid_signals()
+# SIGCONT follows the supervisor's SIGTERM, in case a process is stopped.
+numbers = signal.valid_signals() - {signal.SIGCONT}
 signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
 print(os.getpid())
 while True: print(int(signal.sigwait(numbers)))
