@@ -105,7 +105,7 @@ class Stream:
         after = end + line["length"]
         if len(data) <= after:
             return None
-        return line, bytes(data[end:after]), (data, base, after + 1, messages + 1)
+        return line, memoryview(data)[end:after].tobytes(), (data, base, after + 1, messages + 1)
 
     def advance(self, rest: Input) -> None:
         """Passes the frame that was returned with `rest`; it does nothing the second time."""
