@@ -71,7 +71,7 @@ struct DaemonTests {
     @Test("a member that joins a suspended room with its kept database is in it after a restart")
     func returnToSuspendedRoom() async throws {
         try await Cluster.room(of: 4, policy: .majority(survivor: nil)) { cluster in
-            for index in 0...1 { await cluster.machines[index].stop(isKilled: true) }
+            for index in 0...1 { await cluster.machines[index].stop(.kill) }
             try await cluster.run(for: .seconds(5))
             let program = try cluster.program(on: 3)
             #expect(try await cluster.ask(program, "room.leave")["keptDatabase"] != .none)
@@ -79,7 +79,7 @@ struct DaemonTests {
             try await cluster.ask(program, "room.join", ["target": invite["link"]])
             try await cluster.run(for: .seconds(1))
 
-            await cluster.machines[3].stop(isKilled: true)
+            await cluster.machines[3].stop(.kill)
             for index in [3, 0, 1] { try await cluster.machines[index].start() }
             try await cluster.run(for: .seconds(15))
             let status = try await cluster.ask(cluster.program(on: 3), "status")
@@ -111,7 +111,7 @@ struct DaemonTests {
     @Test("a recipient's progress survives a merge that replaces the file session")
     func progressAfterMerge() async throws {
         try await Cluster.room(of: 3) { cluster in
-            await cluster.machines[2].stop(isKilled: true)
+            await cluster.machines[2].stop(.kill)
             try await cluster.run(for: .seconds(2))
             cluster.isolate(0)
             try await cluster.machines[2].start()

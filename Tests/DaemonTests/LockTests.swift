@@ -18,7 +18,7 @@ struct DaemonLockTests {
             if isClientGone {
                 holder.close()
             } else {
-                await cluster.machines[2].stop(isKilled: false)
+                await cluster.machines[2].stop(.shutdown)
             }
             try await cluster.ask(cluster.program(on: 0), "lock.acquire", ["name": "x"])
             let wait = cluster.ledger.now - start

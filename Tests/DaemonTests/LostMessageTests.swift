@@ -126,7 +126,7 @@ struct LostMessageTests {
             try await cluster.run(for: .seconds(36))
             try await cluster.ask(steady, "messages.publish", ["channel": "c", "text": "other"])
             try await cluster.ask(lost, "messages.publish", ["channel": "c", "text": "lost"])
-            await cluster.machines[2].stop(isKilled: true)
+            await cluster.machines[2].stop(.kill)
             cluster.isolate(nil)
             try await cluster.machines[2].start()
             try await cluster.run(for: .seconds(15))
@@ -152,7 +152,7 @@ struct LostMessageTests {
                 try await cluster.run(for: .seconds(text == "lost" ? 36 : 1))
             }
             cluster.isolate(nil)
-            await cluster.machines[2].stop(isKilled: false)
+            await cluster.machines[2].stop(.shutdown)
             try await cluster.run(for: .seconds(15))
             #expect(seen.prefix(2) == ["gap", "late"])
         }
@@ -222,7 +222,7 @@ struct LostMessageTests {
             let slow = try LinkConditions(parsing: "delay 1200ms")
             for index in [0, 2] { cluster.simulation.network.set(slow, between: index, and: 1) }
             try await cluster.run(for: .seconds(30))
-            await cluster.machines[2].stop(isKilled: false)
+            await cluster.machines[2].stop(.shutdown)
             let program = try cluster.program(on: 1)
             var outcomes: [[JSON?]] = []
             for pause in [0, 20, 1] {

@@ -43,7 +43,7 @@ final class Cluster {
             let cluster: Cluster = Cluster(simulation, nodes: nodes, below: folder, trace: trace)
             let result: Result<Value, any Error>
             do { result = .success(try await body(cluster)) } catch { result = .failure(error) }
-            for machine in cluster.machines { await machine.stop(isKilled: true) }
+            for machine in cluster.machines { await machine.stop(.kill) }
             // The daemons' tasks end before their folders go.
             try? await simulation.clock.sleep(for: .seconds(3))
             return result
@@ -56,7 +56,7 @@ final class Cluster {
         _ = try await machines[0].node?.createRoom(named: "simulation", policy: policy)
         machines[0].didEnterRoom()
         let hasFormed: Bool = try await run(for: .seconds(120)) {
-            machines.allSatisfy { faults.join($0) && $0.stay != nil }
+            machines.allSatisfy { faults.administrator.join($0) && $0.stay != nil }
         }
         ledger.require(hasFormed, .noSharedFate, "the room has not formed")
     }

@@ -5,8 +5,9 @@ import MeshWire
 /// Runs several daemons and their clients in virtual time, under faults that are drawn from a seed.
 ///
 /// The daemons have no sockets, and their files are in a temporary folder. For a minute, links lose
-/// packets, and members are partitioned, paused, killed or stopped for up to 42 s, or leave and
-/// join again. In one seed in four, a member is up to 2.4 s away. One room in five has the
+/// packets, and members are partitioned, paused, killed or stopped for up to 42 s. They leave or are
+/// removed and join again, lose power together, or never return; if that costs the room its primary
+/// side, a person adopts one. In one seed in four, a member is up to 2.4 s away. One room in five has the
 /// `majority` policy, unless a policy is given. The ledger checks these rules:
 ///
 /// - Order: the messages, chat lines, writes and fault rules of one connection take effect in their
@@ -87,7 +88,8 @@ package struct DaemonRun: Sendable {
         try await cluster.run(for: duration, isActive: true)
         let hasRecovered: Bool = try await cluster.run(for: .seconds(300)) {
             guard cluster.faults.isIdle else { return false }
-            for machine in machines where await !machine.isReunited(with: machines) { return false }
+            let left: [Machine] = machines.filter { $0.standing != .lost }
+            for machine in left where await !machine.isReunited(with: left) { return false }
             return true
         }
         ledger.require(hasRecovered, .noSharedFate, "a member has not returned to the room")

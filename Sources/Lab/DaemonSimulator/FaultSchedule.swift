@@ -7,6 +7,8 @@ import MeshWire
 final class FaultSchedule {
     private enum Repair { case heal, restart, rejoin }
 
+    let administrator: Administrator
+
     private let machines: [Machine]
     private let network: SimulatedNetwork
     private let ledger: Ledger
@@ -14,11 +16,12 @@ final class FaultSchedule {
     private let interval: Double
     private var repairs: [(machine: Machine, repair: Repair, due: Duration)] = []
     private var nextFault: Duration
-    /// The attempt to join that a machine has under way.
-    private var joins: [Int: Program] = [:]
 
     init(_ machines: [Machine], network: SimulatedNetwork, ledger: Ledger) {
-        (self.machines, self.network, self.ledger) = (machines, network, ledger)
+        self.machines = machines
+        self.network = network
+        self.ledger = ledger
+        administrator = Administrator(machines, ledger: ledger)
         interval = ledger.pick([4, 10, 25]) ?? 10
         nextFault = ledger.now + ledger.seconds(1...interval)
     }
@@ -34,7 +37,7 @@ final class FaultSchedule {
         ledger.note("links: \(conditions)")
     }
 
-    var isIdle: Bool { repairs.isEmpty }
+    var isIdle: Bool { repairs.isEmpty && !administrator.isBusy }
 
     /// Puts a machine behind a link on which a join takes longer than two seconds.
     func makeDistant(_ machine: Machine) {
@@ -52,45 +55,55 @@ final class FaultSchedule {
             let (machine, repair, _) = repairs[index]
             if try await perform(repair, on: machine) { repairs.remove(at: index) }
         }
-        guard addsFaults, ledger.now >= nextFault else { return }
+        for machine in machines
+        where machine.standing == .outside && machine.wasRemoved && !awaitsRepair(machine) {
+            repairs.append((machine, .rejoin, ledger.now + ledger.seconds(1...8)))
+        }
+        await administrator.adoptIfNeeded(
+            isHopeless: machines.contains { $0.standing == .lost }
+                && repairs.allSatisfy { $0.repair == .rejoin }
+        )
+        guard addsFaults, ledger.now >= nextFault, !administrator.isBusy else { return }
         nextFault = ledger.now + ledger.seconds(0.5...2 * interval)
-        let healthy: [Machine] = machines.filter { machine in
-            machine.isResponsive && machine.stay != nil
-                && !repairs.contains { $0.machine === machine }
+        await addFault()
+    }
+
+    private func addFault() async {
+        let healthy: [Machine] = machines.filter {
+            $0.isResponsive && $0.stay != nil && !awaitsRepair($0)
         }
         guard healthy.count > 1, let machine = ledger.pick(healthy) else { return }
         // A long absence outlasts the 30 s for which sessions keep a participant.
         let duration: Duration = ledger.seconds(ledger.happens(0.3) ? 32...42 : 1...8)
-        switch ledger.number(in: 0...9) {
+        // A join that is under way could not tell whether a power cut or a removal has undone it.
+        let isSettled: Bool = !machines.contains { $0.standing == .outside }
+        switch ledger.number(in: 0...13) {
         case 0...3: cutOff(machine, for: duration)
-        case 4...6: await stop(machine, isKilled: true, for: duration)
-        case 7: await stop(machine, isKilled: false, for: duration + .seconds(13))
+        case 4...6: await stop(machine, .kill, for: duration)
+        case 7: await stop(machine, .shutdown, for: duration + .seconds(13))
         case 8: machine.pause(for: duration)
-        default:
+        case 9:
             machine.leaveRoom()
             repairs.append((machine, .rejoin, ledger.now + duration))
+        case 10...11 where isSettled:
+            guard let author = ledger.pick(healthy.filter { $0 !== machine }) else { return }
+            if ledger.happens(0.25) {
+                cutOff(machine, for: duration)
+            } else if ledger.happens(0.33) {
+                await stop(machine, .kill, for: duration)
+            }
+            await administrator.remove(machine, on: author)
+        case 12 where isSettled:
+            for machine in machines where machine.node != nil {
+                await stop(machine, .powerCut, for: ledger.seconds(1...8))
+            }
+        case 13 where isSettled: await machine.lose()
+        default: break
         }
     }
 
-    /// Lets a machine ask a member for an invitation and join; returns whether it is in the room.
-    func join(_ machine: Machine) -> Bool {
-        guard machine.isOutside else { return true }
-        guard joins[machine.index] == nil || joins[machine.index]?.isClosed == true,
-            let inviter = ledger.pick(machines.filter { $0.stay != nil })?.connect("invite")
-        else { return false }
-        joins[machine.index] = inviter
-        inviter.ask("invite.open", ["seconds": 30]) { [weak self, unowned inviter] answer in
-            inviter.close()
-            guard let link = try? answer.get()["link"], let guest = machine.connect("join") else {
-                return
-            }
-            self?.joins[machine.index] = guest
-            guest.ask("room.join", ["target": link]) { [unowned guest] answer in
-                if case .success = answer { machine.didEnterRoom() }
-                guest.close()
-            }
-        }
-        return false
+    private func awaitsRepair(_ machine: Machine) -> Bool {
+        repairs.contains { $0.machine === machine }
     }
 
     private func cutOff(_ machine: Machine, for duration: Duration) {
@@ -100,8 +113,8 @@ final class FaultSchedule {
         updatePartition(without: nil)
     }
 
-    private func stop(_ machine: Machine, isKilled: Bool, for duration: Duration) async {
-        await machine.stop(isKilled: isKilled)
+    private func stop(_ machine: Machine, _ end: Machine.End, for duration: Duration) async {
+        await machine.stop(end)
         repairs.append((machine, .restart, ledger.now + duration))
     }
 
@@ -111,7 +124,7 @@ final class FaultSchedule {
             ledger.note("\(machine.name) is reconnected")
             updatePartition(without: machine)
         case .restart: try await machine.start()
-        case .rejoin: return join(machine)
+        case .rejoin: return administrator.join(machine)
         }
         return true
     }

@@ -21,14 +21,35 @@ final class Stay {
 
 /// A simulated computer whose daemon can be killed and started again, with real folders for its files.
 final class Machine {
+    /// Its relation to the room, as its owner sees it.
+    enum Standing {
+        /// It needs an invitation.
+        case outside
+        case member
+        /// Another member has asked for its removal, and has no response yet.
+        case beingRemoved
+        /// It will never run again.
+        case lost
+    }
+
+    /// How a process ends.
+    enum End {
+        /// With a farewell to the room.
+        case shutdown
+        case kill
+        /// A kill that also loses the writes which are not synced yet.
+        case powerCut
+    }
+
     let index: Int
     let name: String
     let folder: URL
     private(set) var key: NodeID = .zero
     /// `nil` while it is down, or outside the room.
     private(set) var stay: Stay?
-    /// Whether it has left the room, and needs an invitation.
-    private(set) var isOutside: Bool = true
+    private(set) var standing: Standing = .outside
+    /// Whether a member has ever tried to remove it; the removal may reach it at any later time.
+    private(set) var wasRemoved: Bool = false
     /// From when on no fault concerns it.
     private(set) var calmFrom: Duration = .zero
 
@@ -85,22 +106,29 @@ final class Machine {
         await daemon.start()
         (process, key, incarnation) = ((host, daemon), host.node.id, incarnation + 1)
         ledger.note("\(name) starts as \(key.shortFingerprint)")
-        if !isOutside { Task { _ = try? await host.node.resumeRoom() } }
+        if standing != .outside { Task { _ = try? await host.node.resumeRoom() } }
     }
 
-    /// Ends the process, with a farewell to the room or without.
-    func stop(isKilled: Bool) async {
+    func stop(_ end: End) async {
         guard let (host, daemon) = process.take() else { return }
-        ledger.note("\(name) \(isKilled ? "is killed" : "stops")")
+        ledger.note("\(name) ends by \(end)")
         endStay()
-        if isKilled {
+        if end != .shutdown {
             transfersAtKill = .some(try? Data(contentsOf: transfers))
             host.unplug()
             await host.node.crash()
+            disk.settle(losingWrites: end == .powerCut)
         }
-        for program in exchange(&programs, with: []) { await program.disconnect() }
+        await disconnectPrograms()
         await daemon.stop()
-        if !isKilled { Task { await host.node.stop() } }
+        if end == .shutdown { Task { await host.node.stop() } }
+    }
+
+    /// Kills the process of a machine that never returns.
+    func lose() async {
+        await stop(.kill)
+        ledger.note("\(name) is lost")
+        standing = .lost
     }
 
     /// Freezes the process, as a suspended laptop is.
@@ -119,10 +147,20 @@ final class Machine {
     func leaveRoom() {
         connect("leave")?.ask("room.leave")
         endStay()
-        isOutside = true
+        standing = .outside
     }
 
-    func didEnterRoom() { isOutside = false }
+    func didEnterRoom() { standing = .member }
+
+    /// Ends its stay, because nothing is promised to it from the request for its removal on.
+    func willBeRemoved() async {
+        endStay()
+        standing = .beingRemoved
+        wasRemoved = true
+        await disconnectPrograms()
+    }
+
+    func didEndRemoval(isDone: Bool) { standing = isDone ? .outside : .member }
 
     /// Starts a program, if there is a daemon for it.
     func connect(_ role: String) -> Program? {
@@ -137,10 +175,7 @@ final class Machine {
 
     func readOutput() async {
         guard isResponsive else { return }
-        if stay == nil, !isOutside, await node?.room != nil {
-            stay = Stay(on: self, at: ledger.now)
-            disturb(for: .zero)
-        }
+        if standing == .member, let node { await followMembership(of: node) }
         for program in programs { await program.read() }
     }
 
@@ -189,6 +224,23 @@ final class Machine {
         guard isResponsive, stay != nil, let shared = await node?.room?.shared else { return false }
         let present: [NodeID] = await shared.participants.filter(\.isPresent).map(\.node)
         return machines.allSatisfy { present.contains($0.key) }
+    }
+
+    private func followMembership(of node: Node) async {
+        if await node.room != nil {
+            guard stay == nil else { return }
+            stay = Stay(on: self, at: ledger.now)
+            disturb(for: .zero)
+        } else if wasRemoved, await node.entry == nil {
+            // Its inviter did not know of the removal, or a removal that failed made it leave.
+            endStay()
+            standing = .outside
+            await disconnectPrograms()
+        }
+    }
+
+    private func disconnectPrograms() async {
+        for program in exchange(&programs, with: []) { await program.disconnect() }
     }
 
     private func endStay() {
