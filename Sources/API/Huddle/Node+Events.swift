@@ -46,7 +46,7 @@ extension Node {
         case .roomRecord(let record):
             if !record.name.isEmpty { stay.roomName = record.name }
             rememberRoomName()
-            storage.save(record, name: stay.roomName)
+            storage.save(StoredRoom(member: record), name: stay.roomName)
         case .store(let write):
             storage.write(write) { [weak self, loop] isStored in
                 loop.execute { [weak self] in
@@ -138,7 +138,7 @@ extension Node {
             joinSharedSession()
         case .left(let exit):
             if exit == .evicted, let record = storage.record {
-                storage.save(record, name: stay.roomName, isEvicted: true)
+                storage.save(StoredRoom(member: record).afterRemoval(), name: stay.roomName)
                 storage.closeDatabase()
             }
             tell(.left)

@@ -11,7 +11,7 @@ extension Node {
     var isMember: Bool { !isStopped && lifeCycle.phase == .joined }
 
     /// The member that asked this node to leave its last room.
-    var dismissedBy: NodeID? { driver.engine.dismissedBy }
+    var dismissedBy: NodeID? { driver.engine.exitCause.dismissedBy }
 
     func isConnected(to node: NodeID) -> Bool { driver.engine.isConnected(to: node) }
 

@@ -1,6 +1,7 @@
 import MeshConsensus
 import MeshCrypto
 import MeshMessaging
+import MeshSession
 import MeshTransport
 import MeshWire
 
@@ -13,12 +14,12 @@ extension Engine {
     mutating func follow(_ hint: DiscoveryHint, now: Instant) {
         switch hint {
         case .member(let address, let reference):
-            guard membership.record != nil else { return }
+            guard runtime != nil else { return }
             let known: NodeID? =
                 links.first { $0.reference == reference }?.process.nodeID
                 ?? (knownNodes + (roster?.revoked.sorted() ?? []))
                 .first { discovery.reference(of: $0) == reference }
-            if let known, let index = links.firstIndex(where: { $0.process.nodeID == known }) {
+            if let known, let index = links.index(of: known) {
                 (links[index].isDiscovered, links[index].reference) = (true, reference)
                 endpoint.addCandidate(address, for: known, now: now)
                 // A live peer with a silent connection has lost its keys, so a new handshake is due.
@@ -31,7 +32,9 @@ extension Engine {
                 }
                 return
             }
-            let delay: Duration = known.map { patience(towards: $0) } ?? .zero
+            // The smaller key dials first, so that the two do not start a handshake each.
+            let delay: Duration =
+                known.map { process.nodeID < $0 } == false ? .milliseconds(300) : .zero
             contacts.note(
                 address,
                 nodeID: known,
@@ -41,16 +44,19 @@ extension Engine {
                 now: now
             )
         case .invite(let beacon, let address):
-            dialInviter(at: address, beacon: beacon, now: now)
+            search?.dial(address, beacon: beacon, endpoint: &endpoint, now: now)
         case .introduction(let certificate):
-            receiveIntroduction(certificate, now: now)
+            perform(
+                keeper?.receive(introduction: certificate, endpoint: &endpoint, now: now),
+                now: now
+            )
         }
     }
 
     mutating func connected(_ connection: PeerConnection, now: Instant) {
         // An invitation admits nobody if the roster is full, or if a removal came in between.
         if let roster, !roster.isOpen, !roster.members.contains(connection.peer),
-            link(connection.peer) == nil
+            links[connection.peer] == nil
         {
             return endpoint.close(connection.peer, reason: .roomFull, now: now)
         }
@@ -70,16 +76,11 @@ extension Engine {
         attachments.connectionChanged(connection.peer, isConnected: true, now: now)
         contacts.answered(connection.address, nodeID: connection.peer, now: now)
         directory.connected(connection.peer, now: now)
-        consensus?.reachable(peer, now: now)
-        if connection.mode != .member || roster?.removalDigest != .zero {
-            sendRoster(to: [connection.peer], now: now)
-        }
-        if case .resuming = membership {
-            consensus?.join(via: peer, now: now)
-        } else if isRecovering {
-            consensus?.join(via: peer, now: now)
-        }
-        upkeep.linksChanged(peers: links.count, now: now)
+        runtime?.consensus.reachable(peer, now: now)
+        let isGuest: Bool = connection.mode != .member
+        keeper?.didConnect(connection.peer, isGuest: isGuest, endpoint: &endpoint, now: now)
+        if lifecycle.isResuming || isRecovering { runtime?.consensus.join(via: peer, now: now) }
+        scheduleRecord(now: now)
         events.append(.peer(connection.peer, .connected(connection.address)))
     }
 
@@ -89,10 +90,10 @@ extension Engine {
         reason: DisconnectReason,
         now: Instant
     ) {
-        guard let link = link(peer), link.process.incarnation == incarnation else { return }
+        guard let link = links[peer], link.process.incarnation == incarnation else { return }
         links.removeAll { $0.process == link.process }
-        rosterExchange.forget(peer)
-        consensus?.unreachable(link.process, now: now)
+        keeper?.didDisconnect(peer)
+        runtime?.consensus.unreachable(link.process, now: now)
         messaging.disconnected(
             peer,
             reason: reason == .closed(.leaving) ? .left : .peerLost,
@@ -101,12 +102,74 @@ extension Engine {
         attachments.connectionChanged(peer, isConnected: false, now: now)
         if case .closed(.leaving) = reason { contacts.forget(peer) }
         if case .closed(.replaced) = reason {
-            replacedAt = now
+            lifecycle.noteReplacement(now: now)
             events.append(.peer(peer, .replacedLocalNode))
         }
-        upkeep.linksChanged(peers: links.count, now: now)
+        scheduleRecord(now: now)
         events.append(.peer(peer, .disconnected))
-        if reason == .closed(.evicted), roster != nil { return leftRoom(.evicted, now: now) }
-        advanceDismissal(now: now)
+        if reason == .closed(.evicted), roster != nil { return exitRoom(.evicted, now: now) }
+        advanceRemoval(now: now)
+    }
+
+    mutating func dialFailed(_ dial: DialID, _ failure: JoinFailure, now: Instant) {
+        // A node that is leaving for good is refused too, though nobody has removed it.
+        let isResigning: Bool = lifecycle.isLeaving && keeper?.hasResigned == true
+        if failure == .refused(.evicted), roster != nil, !isResigning {
+            return exitRoom(.evicted, now: now)
+        }
+        search?.recordFailure(of: dial, failure, now: now)
+    }
+
+    /// Sends this node's certificates to a member that has missed its admission.
+    mutating func introduceSelf(to address: SocketAddress) {
+        guard address.relayed == nil, let certificates = keeper?.introduction else { return }
+        discovery.introduce(certificates, to: address)
+    }
+
+    /// Dials the contacts that are due and not connected.
+    mutating func dialContacts(now: Instant) {
+        guard let runtime else { return }
+        for node in runtime.takeRequestedContacts() where links[node] == nil {
+            guard let contact = contacts.entries.first(where: { $0.nodeID == node }) else {
+                continue
+            }
+            contacts.note(contact.address, nodeID: node, isMember: true, isLimited: true, now: now)
+        }
+        guard let due = contacts.deadline, due <= now else { return }
+        let connected: [Link] = links
+        let taken: [SocketAddress] = contacts.entries.filter {
+            $0.nodeID == nil && $0.due <= now && endpoint.node(at: $0.address) != nil
+        }.map(\.address)
+        let dueContacts: [Contacts.Contact] = contacts.takeDue(
+            now: now,
+            isNeeded: { contact in
+                contact.nodeID.map { connected[$0] == nil } ?? !taken.contains(contact.address)
+            },
+            generator: &generator
+        )
+        for contact in dueContacts {
+            endpoint.dial(
+                .member(address: contact.address, expected: contact.nodeID),
+                isLimited: contact.isLimited,
+                now: now
+            )
+        }
+    }
+
+    /// What discovery says on this node's behalf.
+    var announcement: Announcement {
+        Announcement(
+            invites: endpoint.openInvites,
+            isSearching: search != nil,
+            isEstranged: runtime?.consensus.estranged.isEmpty == false,
+            wantedSlot: search?.slot,
+            peerCount: links.count
+        )
+    }
+
+    /// The nodes that a beacon's reference may name.
+    private var knownNodes: [NodeID] {
+        let members: [NodeID] = room?.members.map(\.process.nodeID) ?? []
+        return members + links.nodes + contacts.entries.compactMap(\.nodeID)
     }
 }

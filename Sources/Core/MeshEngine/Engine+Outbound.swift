@@ -18,20 +18,23 @@ extension Engine {
         case .resumeRoom(let request, let record, let state):
             resume(record, from: state, request: request, now: now)
         case .stored(let id, let isStored):
-            finishWrite(id, isStored: isStored, now: now)
+            runtime?.consensus.finishWrite(id, isStored: isStored, now: now)
+            if !isStored { transition(.stalled, now: now) }
         case .remove(let request, let node):
             remove(node, request: request, now: now)
         case .dismissPrograms:
-            dismissPrograms(now: now)
+            RosterExchange.send(.dismissal, to: connectedPrograms, endpoint: &endpoint, now: now)
         case .join(let request, let target, let addresses, let stored):
             join(target, at: addresses, stored: stored, request: request, now: now)
         case .leaveRoom(let request, let isFinal):
-            if isFinal, membership.isMember { resign(now: now) }
-            leave(request: request, now: now)
+            if isFinal, lifecycle.isMember {
+                perform(keeper?.resign(endpoint: &endpoint, now: now), now: now)
+            }
+            transition(.leave(request), now: now)
         case .openInvite(let request, let uses, let lifetime, let isForProgram):
             guard let slot = openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
             else { return }
-            if isForProgram { programSlots.insert(slot) } else { programSlots.remove(slot) }
+            keeper?.noteInvitation(slot: slot, isForProgram: isForProgram)
         case .closeInvites(let slot):
             endpoint.closeInvites(slot: slot, now: now)
         case .dial(let addresses):
@@ -39,15 +42,10 @@ extension Engine {
                 contacts.note(address, nodeID: nil, isMember: false, now: now)
             }
         case .probe(let hosts):
-            guard case .searching(let attempt) = membership,
-                !attempt.dials.contains(where: { endpoint.isAnswered($0) })
-            else { return }
-            discovery.probe(hosts)
+            if search?.isAnswered(endpoint) == false { discovery.probe(hosts) }
         case .adoptPrimary:
-            consensus?.adoptPrimary(now: now)
-            // This side now decides alone, so a pending removal has no vote to wait for.
-            dismissal?.deadline = now
-            dismissal?.isAdopted = true
+            runtime?.consensus.adoptPrimary(now: now)
+            keeper?.didAdoptPrimary(now: now)
         case .synchronizeClock:
             playback.isClockRequested = true
             reviewPlayback(now: now)
@@ -55,17 +53,16 @@ extension Engine {
             submit(command, session: session, level: level, request: request, now: now)
         case .setProfile(let request, let profile):
             configuration.profile = profile
-            guard case .member = membership else {
+            guard lifecycle.isMember else {
                 events.append(.completed(request, .failure(.notJoined)))
                 return
             }
             showProfile(for: request, now: now)
         case .read(let request, let level):
-            guard consensus != nil, let ticket = consensus?.read(level, now: now) else {
-                events.append(.readReady(request, .failure(.notJoined)))
-                return
+            guard let runtime else {
+                return events.append(.readReady(request, .failure(.notJoined)))
             }
-            operations.reading(ticket, request: request)
+            runtime.read(level, for: request, now: now)
         case .lease(let command): perform(lease: command, now: now)
         case .messaging(let command): messaging.handle(command, endpoint: &endpoint, now: now)
         case .attachment(let command): attachments.handle(command, now: now)
@@ -79,13 +76,13 @@ extension Engine {
         case .portUnreachable(let address, let quote):
             guard
                 let process = endpoint.recipient(of: quote.raw, at: address).flatMap({
-                    link($0)?.process
+                    links[$0]?.process
                 })
             else { break }
-            consensus?.refused(by: process, now: now)
+            runtime?.consensus.refused(by: process, now: now)
             // Another machine's refusal may come from a firewall.
             if roster?.owners[process.nodeID] == self.process.nodeID {
-                upkeep.noteExit(of: process)
+                runtime?.noteExit(ofProgram: process)
                 reviewLeases(now: now)
             }
         }
@@ -98,7 +95,7 @@ extension Engine {
         now: Instant
     ) -> UInt8? {
         do throws(InviteError) {
-            guard roster?.departed.contains(process.nodeID) != true else { throw .noRoom }
+            guard keeper?.hasResigned != true else { throw .noRoom }
             let invite: OpenInvite = try endpoint.openInvite(
                 uses: uses,
                 lifetime: lifetime,
@@ -130,52 +127,50 @@ extension Engine {
             }
         } catch {
             // The limits are those every replica would apply; refusing here loses nothing.
-            let result = Committed(position: consensus?.applied ?? .zero, result: .refused(error))
+            let result = Committed(
+                position: runtime?.consensus.applied ?? .zero,
+                result: .refused(error)
+            )
             complete(request, .success(result), now: now)
             return
         }
-        if let failure = sequence(command, session: session, level: level, for: request, now: now) {
+        guard let runtime else { return complete(request, .failure(.notJoined), now: now) }
+        if let failure = runtime.sequence(
+            command,
+            session: session,
+            level: level,
+            for: request,
+            now: now
+        ) {
             complete(request, .failure(failure), now: now)
         }
     }
 
-    /// Signs a command and gives it to consensus; without a request nobody waits for the answer.
-    @discardableResult
-    mutating func sequence(
-        _ command: RoomCommand,
-        session: SessionID,
-        level: WriteLevel = .majority,
-        for request: RequestID?,
-        now: Instant
-    ) -> SubmitFailure? {
-        guard let record = membership.record, consensus != nil else { return .notJoined }
-        var signed = MeshConsensus.Command(
-            type: configuration.features.type(of: command.type),
-            level: needsDisk(command, in: session) ? .durable : level,
-            requiresPrimary: command.demandsPrimary,
-            origin: Origin(process),
-            sequence: operations.nextSequence,
-            acknowledgedUpTo: operations.acknowledgedUpTo,
-            session: session,
-            payload: command.payload
-        )
-        signed.signature =
-            identity.sign(.operation, room: record.secret.room, signed.signedBytes).bytes
-        do {
-            if let ticket = try consensus?.submit(signed, now: now) {
-                operations.submitted(ticket, request: request)
-            }
-            return nil
-        } catch {
-            return .refused(error)
-        }
+    /// Returns whether the room has the level that a type of command needs, or is about to get it.
+    private func reachLevel(forCommandType type: UInt16, now: Instant) -> Bool {
+        let needed: FeatureLevel = FeatureLevel(ofCommandType: type)
+        guard needed > .base, needed > runtime?.level ?? .base else { return true }
+        raiseLevel(isWaiting: true, now: now)
+        return runtime?.hasOrProposes(needed) == true
     }
 
-    /// Sends a message of consensus, unless its recipient is gone or has been replaced.
-    mutating func submit(_ message: OutgoingMessage, now: Instant) {
-        guard let index = links.firstIndex(where: { $0.process == message.to }), let roster,
-            rosterExchange.isCurrent(message.to.nodeID, with: roster)
-        else { return }
-        links[index].lane.send(message, endpoint: &endpoint, now: now)
+    private mutating func perform(lease command: LeaseCommand, now: Instant) {
+        switch command {
+        case .lock(let request, _, _, _) where !lifecycle.isMember:
+            return events.append(.lock(request, .ended(.lost)))
+        case .unlock(let request) where runtime == nil:
+            return events.append(.lock(request, .ended(.released)))
+        default: break
+        }
+        if let answer = runtime?.perform(command, now: now) { events.append(answer) }
+        if case .write(let request, let write) = command {
+            let put: RoomCommand = .putEphemeral(
+                key: write.key,
+                expected: write.expected,
+                value: write.value
+            )
+            submit(put, session: write.session, level: .majority, request: request, now: now)
+        }
+        reviewLeases(now: now)
     }
 }

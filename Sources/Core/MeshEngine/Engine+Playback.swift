@@ -64,7 +64,7 @@ extension Engine {
 
     private mutating func conduct(now: Instant) {
         playback.conductorsDue = nil
-        guard consensus?.role == .leader, let room, let map = playback.clock.map else {
+        guard runtime?.consensus.role == .leader, let room, let map = playback.clock.map else {
             playback.conductors = [:]
             return
         }
@@ -82,7 +82,7 @@ extension Engine {
                 deadline: &deadline
             )
             for operation in operations {
-                sequence(.playback(operation), session: session.id, for: nil, now: now)
+                runtime?.sequence(.playback(operation), session: session.id, for: nil, now: now)
             }
             if let deadline {
                 playback.conductorsDue = earliest(playback.conductorsDue, map.local(at: deadline))

@@ -7,7 +7,7 @@ package import MeshWire
 extension Engine {
     /// Shows this node's profile in the room, signed for it; nothing if it shows nothing.
     mutating func showProfile(for request: RequestID?, now: Instant) {
-        guard let room = membership.record?.secret.room else { return }
+        guard let room = runtime?.id else { return }
         var profile = configuration.profile
         profile.owner = roster?.owners[process.nodeID]
         profile.person = configuration.person.map { person in
@@ -19,7 +19,12 @@ extension Engine {
         guard request != nil || !profile.isEmpty else { return }
         profile.signature =
             identity.sign(.profile, room: room, profile.signedBytes(of: process)).bytes
-        let failure = sequence(.setProfile(profile), session: .zero, for: request, now: now)
+        let failure = runtime?.sequence(
+            .setProfile(profile),
+            session: .zero,
+            for: request,
+            now: now
+        )
         if let failure, let request { events.append(.completed(request, .failure(failure))) }
     }
 
@@ -30,7 +35,7 @@ extension Engine {
     ///
     /// Costs some 40 µs a signature.
     package func verifiedProfile(of member: RoomMember) -> MemberProfile? {
-        guard let room = membership.record?.secret.room else { return nil }
+        guard let room = runtime?.id else { return nil }
         var profile = member.profile
         let process = member.process
         let isSigned = Signature(profile.signature)?

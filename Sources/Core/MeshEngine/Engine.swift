@@ -1,100 +1,110 @@
-package import MeshMessaging
 package import MeshConsensus
 package import MeshCrypto
+package import MeshMessaging
 package import MeshSession
 import MeshTransport
 package import MeshWire
 
-/// One node's protocol: bytes, time and commands in; bytes, deadline and events out.
+/// One node's whole protocol, as a state machine without I/O.
 ///
-/// The run loop, numbered alike here and in `SimulatedNode.swift`:
-/// 1. wait for readiness, the deadline or a command;
-/// 2. read the clock once;
-/// 3. ``handle(_:now:)`` each input of the batch; ``finishInputs(now:)`` makes their events available at once;
-/// 4. ``poll(now:into:)`` once: it drains everything and answers with the next deadline;
-/// 5. send the batch, take the ``events``, arm the deadline, go to 1.
+/// Datagrams, commands and the time go in; datagrams, events and a deadline come out. The engine has no
+/// clock, socket, disk or randomness of its own, so the same inputs at the same instants give the same
+/// bytes. That lets a real node and the simulator run the same code, in the same loop:
 ///
-/// Nothing is handled between 4 and 5. The engine has no clock, no socket and no chance of its own:
-/// the same inputs at the same instants give the same bytes. It composes ``Endpoint`` (connections),
-/// ``Consensus`` over ``RoomState``, ``Discovery``, ``/MeshMessaging/Messaging`` and ``Attachments``.
+/// 1. Wait for a datagram, a command or the deadline.
+/// 2. Read the clock once.
+/// 3. Pass each input to ``handle(_:now:)``.
+/// 4. Call ``poll(now:into:)`` once.
+/// 5. Send the batch, take the ``events``, and go to 1.
+///
+/// The rules are in the components; the engine only connects them:
 ///
 /// ```
-/// datagram → Discovery.receive | Endpoint.receive → Connection → control → Consensus → RoomState
-///                                                              → message → Messaging → event
-/// command  → Consensus.submit | Messaging.handle → Connection → Endpoint.poll → datagram
+/// datagram ─▶ Discovery ─▶ Contacts or JoinSearch ─▶ dial
+///          └▶ Endpoint ─┬▶ RosterKeeper              who may connect
+///                       ├▶ RoomRuntime ─▶ event      consensus, and what follows the room's state
+///                       ├▶ Messaging ───▶ event
+///                       └▶ Attachments ─▶ event
+/// command ──▶ RoomLifecycle, RoomRuntime, Messaging or Attachments ─▶ Endpoint ─▶ datagram
 /// ```
+///
+/// `Engine+Inbound` follows the first path and `Engine+Outbound` the second. `Engine+Membership` opens
+/// and closes rooms.
 package struct Engine: ~Copyable {
+    /// Bounds one ``settle(now:)``; what is left over comes with the next poll.
+    private static let settleRounds: Int = 16
+    /// The bytes between two reports that show a bulk transfer, which may delay a peer's answers.
+    private static let bulkBytes: UInt64 = 1000
+
     package internal(set) var configuration: EngineConfiguration
-    /// This life of the node; whoever enters a room after another one does so as a new process.
-    package var process: ProcessID { endpoint.process }
+    /// The queue has no limit, so take all events after each poll.
+    package let events: EngineEvents = EngineEvents()
+
+    // MARK: State that outlasts a room
 
     let identity: Identity
     var secrets: any SecretSource
+    /// Whether all long-term secrets so far could be kept out of swap.
+    var areSecretsLocked: Bool
+    /// The source of randomness that need not be secret.
     var generator: SeededGenerator
+    var lifecycle: RoomLifecycle
+
     var endpoint: Endpoint
-    var consensus: Consensus<RoomState>?
-    var membership = Membership.none
-    /// The keys that belong to the room; `nil` outside one, and until a guest has received it.
-    package internal(set) var roster: Roster?
-    var rosterExchange: RosterExchange = RosterExchange()
-    var voidCertificates: VoidCertificates = VoidCertificates()
-    /// The slots of the invitations that admit this node's programs.
-    var programSlots: Set<UInt8> = []
-    var dismissal: Dismissal?
-    /// The member that has asked this node to leave for good.
-    package internal(set) var dismissedBy: NodeID?
-    /// Whether no member has confirmed this node's last departure from a room.
-    package internal(set) var hasLeftUnconfirmed: Bool = false
-    /// Whether this node was invited to a room that it has stored.
-    var isReturning: Bool = false
-    /// Whether all long-term secrets so far could be locked in memory.
-    var isLocked: Bool
+    /// The connected nodes, sorted by key.
+    var links: [Link] = []
     var discovery: Discovery
-    var mismatches = VersionMismatches()
-    var levels: LevelTracker = LevelTracker()
-    var replacedAt: Instant?
-    var contacts = Contacts()
+    var contacts: Contacts = Contacts()
     var directory: Directory = Directory()
+    var mismatches: VersionMismatches = VersionMismatches()
+    private var prober: LinkProber = LinkProber()
+
     package let messaging: Messaging
     package let attachments: Attachments
-    private(set) var deferred: DeferredCommands = DeferredCommands()
-    var operations = Operations()
-    /// Whether this life was in a room: that takes nobody back who left it.
-    var wasInRoom = false
-    var upkeep = Upkeep()
-    var leases: Leases = Leases()
-    private var prober: LinkProber = LinkProber()
     var playback: PlaybackDuties
-    /// What the application knows of the room.
-    var observer = RoomObserver(seen: .empty)
-    /// The nodes with a live pair, sorted by identity.
-    var links: [Link] = []
-    /// The arrival of the newest packet that consensus was told of.
-    private var newestHeard: Instant = .distantPast
-    /// What the driver has to pass on; it has no limit, so take all after each poll.
-    package let events: EngineEvents = EngineEvents()
-    private var consensusOutput = ConsensusOutput()
+    private(set) var deferred: DeferredCommands = DeferredCommands()
+
+    // MARK: State that follows the lifecycle
+
+    /// Set while the node looks for an inviter.
+    var search: JoinSearch?
+    /// Both are set while the node has a room.
+    var runtime: RoomRuntime?
+    var keeper: RosterKeeper?
+
+    // MARK: Scheduling
+
     /// Whether anything but traffic has happened since the last maintenance.
     ///
-    /// Membership, discovery, dialing and playback are polled only then, or at their deadline.
+    /// Most turns only move messages. They skip membership, discovery, dialing and playback.
     var needsMaintenance: Bool = true
+    /// When the room's record is stored next.
+    var recordDue: Instant?
     private var maintenanceDeadline: Instant?
+    /// The arrival of the newest packet that was reported to consensus.
+    private var newestReported: Instant = .distantPast
+    /// Empty between calls; it is kept so that an idle poll of consensus creates nothing.
+    private var consensusOutput: ConsensusOutput = ConsensusOutput()
 
-    /// An engine in no room.
+    /// Creates an engine that is in no room.
     package init(
         configuration: EngineConfiguration,
         identity: Identity,
         secrets: any SecretSource,
         now: Instant
     ) {
-        let generator = SeededGenerator(seed: configuration.seed)
-        var secrets = secrets
+        // Each component draws from a stream of its own, so that a change in one does not shift the others.
+        let streams: SeededGenerator = SeededGenerator(seed: configuration.seed)
+        var endpointStream: SeededGenerator = streams.stream("endpoint")
+        var secrets: any SecretSource = secrets
         self.configuration = configuration
-        self.identity = identity
-        isLocked = configuration.locksSecrets
-        self.generator = generator.stream("engine")
-        var endpointStream = generator.stream("endpoint")
         self.configuration.endpoint.supportedLevel = configuration.features.level
+        self.identity = identity
+        generator = streams.stream("engine")
+        lifecycle = RoomLifecycle(
+            admissionTimeout: configuration.admissionTimeout,
+            resumeWindow: configuration.resumeWindow
+        )
         endpoint = Endpoint(
             configuration: self.configuration.endpoint,
             identity: identity,
@@ -108,7 +118,7 @@ package struct Engine: ~Copyable {
             nodeID: identity.nodeID,
             port: configuration.dataPort,
             unixOrigin: configuration.unixOrigin,
-            generator: generator.stream("discovery"),
+            generator: streams.stream("discovery"),
             secrets: secrets.fork(),
             now: now
         )
@@ -120,19 +130,33 @@ package struct Engine: ~Copyable {
             )
         )
         attachments = Attachments(seed: configuration.seed)
-        playback = PlaybackDuties(generator: generator.stream("clock"))
+        playback = PlaybackDuties(generator: streams.stream("clock"))
         self.secrets = secrets.fork()
+        areSecretsLocked = configuration.locksSecrets
         // A failure is reported with the first room's secrets.
-        if isLocked { _ = identity.lockMemory() }
+        if areSecretsLocked { _ = identity.lockMemory() }
     }
 
-    /// Step 3: takes one input.
+    /// This incarnation of the node; each stay in a room has a new one.
+    package var process: ProcessID { endpoint.process }
+
+    /// The room's state as the application was told of it; `nil` outside a room.
+    package var room: RoomState? { runtime?.state }
+
+    /// The keys that belong to the room; `nil` outside one, and until a guest has received them.
+    package var roster: Roster? { keeper?.roster }
+
+    /// The newest view in the log.
+    package var view: View? { runtime?.consensus.view }
+
+    // MARK: Step 3: inputs
+
     package mutating func handle(_ input: consuming Input, now: Instant) {
         switch consume input {
         case .datagram(let bytes, let source, let local):
             receive(bytes, from: source, to: local, now: now)
         case .timer:
-            break  // `poll` runs every timer that is due
+            break  // `poll` runs every timer that is due.
         case .command(.messaging(let command)):
             messaging.handle(command, endpoint: &endpoint, now: now)
         case .command(let command):
@@ -140,7 +164,7 @@ package struct Engine: ~Copyable {
         }
     }
 
-    /// Step 3 for a send that nobody waits for, without a copy of the message.
+    /// Sends a message whose outcome nobody waits for, without copying it.
     package mutating func post(
         _ message: inout OutboundMessage,
         _ unattended: consuming Unattended,
@@ -149,107 +173,68 @@ package struct Engine: ~Copyable {
         messaging.post(&message, unattended, endpoint: &endpoint, now: now)
     }
 
-    /// Ends step 3: turns the inputs so far into ``events``, before anything is built or sent.
+    /// Turns the inputs so far into ``events``, before any packet is built.
     ///
-    /// A reader on the driver's thread can then get its reply into the packets of this turn.
+    /// Calling it is optional. It lets a reader on the driver's thread reply in the packets of this turn.
     package mutating func finishInputs(now: Instant) {
         receiveMessages(now: now)
         if endpoint.hasEvents { _ = settle(now: now) }
     }
 
-    /// Step 4: runs what is due, drains every machine and answers with the next deadline.
+    // MARK: Step 4: outputs
+
+    /// Runs the timers that are due, appends the datagrams to send, and returns the next deadline.
     package mutating func poll(now: Instant, into batch: inout DatagramBatch) -> Instant? {
         endpoint.advance(to: now)
-        if inspectConsensus({ $0.isDue(at: now) }) == true {
-            tellHeard()
-            consensus?.advance(to: now)
+        if runtime?.consensus.isDue(at: now) == true {
+            reportTraffic()
+            runtime?.consensus.advance(to: now)
         }
-        let isDue: Bool =
-            exchange(&needsMaintenance, with: false) || maintenanceDeadline ?? .distantFuture <= now
-        if isDue { maintain(now: now) }
-        var deadline = settle(now: now)
+        let isMaintenanceDue: Bool =
+            needsMaintenance || maintenanceDeadline ?? .distantFuture <= now
+        if isMaintenanceDue { maintain(now: now) }
+        var deadline: Instant? = settle(now: now)
         deadline = earliest(deadline, endpoint.poll(now: now, into: &batch))
-        // Building packets can end sends; what follows from that is drained at once.
+        // Building packets can end sends, and their outcomes belong to this turn.
         if endpoint.hasEvents { deadline = earliest(deadline, settle(now: now)) }
-        if isDue || needsMaintenance {
+        if isMaintenanceDue || needsMaintenance {
             maintenanceDeadline = finishMaintenance(now: now, into: &batch)
         }
         deadline = earliest(deadline, earliest(maintenanceDeadline, messaging.deadline))
         return earliest(deadline, earliest(attachments.deadline, deferred.deadline))
     }
 
-    /// Sends what discovery has ready, and returns when maintenance is due again.
-    private mutating func finishMaintenance(
-        now: Instant,
-        into batch: inout DatagramBatch
-    ) -> Instant? {
-        let announcement: Announcement = announcement
-        discovery.poll(now: now, announcing: announcement, into: &batch)
-        mismatches.poll(now: now, into: &batch)
-        var deadline = earliest(mismatches.deadline, discovery.deadline(announcing: announcement))
-        // Outside a room nobody is dialed, so nothing is due.
-        if let due = contacts.deadline, membership.record != nil {
-            deadline = earliest(deadline, due)
-        }
-        deadline = earliest(deadline, earliest(membership.deadline, dismissal?.deadline))
-        deadline = earliest(deadline, earliest(upkeep.deadline, prober.deadline))
-        deadline = earliest(deadline, leases.deadline)
-        return earliest(deadline, earliest(playback.deadline, directory.deadline))
-    }
-
-    private mutating func maintain(now: Instant) {
-        // While the node enters or leaves a room, each turn may bring it further.
-        needsMaintenance = dismissal != nil || !membership.isMember
-        advanceMembership(to: now)
-        advanceDismissal(now: now)
-        advanceUpkeep(to: now)
-        supportNextLevel(now: now)
-        raiseLevel(now: now)
-        // At level 0, a move that this node cannot decide arrives without a change of the room.
-        let mayHoldMove: Bool = configuration.declinesHosting && observer.seen.level == .base
-        if mayHoldMove || leases.deadline ?? .distantFuture <= now { reviewLeases(now: now) }
-        advancePlayback(to: now)
-        dialContacts(now: now)
-        if let peer = directory.advance(links: links, endpoint: &endpoint, now: now) {
-            let digest: Digest = roster?.digest ?? .zero
-            endpoint.sendControl(machine: .rosterDigest, digest.bytes, to: peer)
-        }
-        if prober.advance(links: links, endpoint: &endpoint, now: now) {
-            messaging.roundTrip = links.reduce(.zero) {
-                max($0, endpoint.roundTripTimeout(to: $1.process.nodeID) ?? .zero)
-            }
-        }
-    }
-
-    /// Tells consensus whom the endpoint heard: any authenticated packet is a heartbeat.
+    /// Tells consensus which peers were heard, because any authenticated packet is a heartbeat.
     ///
-    /// It must know before its timers run, and before it takes a message that asks whom it hears.
-    mutating func tellHeard() {
-        endpoint.forEachPeer(heardSince: newestHeard) { node, heard in
-            let index: Int = links.partitionPoint { !($0.process.nodeID < node) }
-            guard index < links.count, links[index].process.nodeID == node,
-                heard > links[index].heard
-            else { return }
-            (links[index].heard, newestHeard) = (heard, max(newestHeard, heard))
+    /// Call it before consensus runs its timers or takes a message, which may ask whom it hears.
+    mutating func reportTraffic() {
+        endpoint.forEachPeer(heardSince: newestReported) { node, heard in
+            guard let index = links.index(of: node), heard > links[index].heard else { return }
+            links[index].heard = heard
+            newestReported = max(newestReported, heard)
             let bytes: UInt64 = endpoint.bytesReceived(from: node)
-            let isBulk: Bool = bytes &- exchange(&links[index].heardBytes, with: bytes) >= 1000
-            let timeout: Duration? = endpoint.roundTripTimeout(to: node)
-            consensus?.heard(links[index].process, timeout: timeout, isBulk: isBulk, now: heard)
+            let growth: UInt64 = bytes &- exchange(&links[index].heardBytes, with: bytes)
+            runtime?.consensus.heard(
+                links[index].process,
+                timeout: endpoint.roundTripTimeout(to: node),
+                isBulk: growth >= Self.bulkBytes,
+                now: heard
+            )
         }
     }
 
-    /// Passes events and messages between the machines until none has any left.
+    /// Passes events and messages between the components until none has any left.
     ///
-    /// Bounded: a machine that always had more would be a fault, and the timer comes back anyway.
+    /// Returns the deadline of consensus.
     private mutating func settle(now: Instant) -> Instant? {
         var deadline: Instant?
-        for _ in 0..<16 {
+        for _ in 0..<Self.settleRounds {
             receiveEndpointEvents(now: now)
-            deadline = consensus?.poll(into: &consensusOutput)
-            let hasOutput =
+            deadline = runtime?.consensus.poll(into: &consensusOutput)
+            let hasOutput: Bool =
                 !consensusOutput.messages.isEmpty || !consensusOutput.events.isEmpty
                 || !consensusOutput.writes.isEmpty
-            if hasOutput { takeConsensusOutput(now: now) }
+            if hasOutput { receive(exchange(&consensusOutput, with: ConsensusOutput()), now: now) }
             let hasCommands: Bool = pollSessions(now: now)
             guard endpoint.hasEvents || hasOutput || hasCommands else { break }
         }
@@ -260,7 +245,7 @@ package struct Engine: ~Copyable {
     private mutating func pollSessions(now: Instant) -> Bool {
         var hasCommands: Bool = false
         // Consensus applies some entries without an event.
-        if messaging.isWaitingForState, let applied = consensus?.applied {
+        if messaging.isWaitingForState, let applied = runtime?.consensus.applied {
             messaging.advance(to: applied, hasChanges: false, now: now)
         }
         if let submissions = messaging.poll(endpoint: &endpoint, now: now) {
@@ -277,45 +262,57 @@ package struct Engine: ~Copyable {
         return hasCommands
     }
 
-    private mutating func takeConsensusOutput(now: Instant) {
-        let output = consensusOutput
-        consensusOutput = ConsensusOutput()
-        guard output.events.isEmpty || adoptLevel(now: now) else { return }
-        for message in output.messages { submit(message, now: now) }
-        for write in output.writes { store(write) }
-        for event in output.events { receive(event, now: now) }
-        guard !output.events.isEmpty else { return }
-        needsMaintenance = true
-        observeRoom(now: now)
-        reviewLeases(now: now)
+    // MARK: Maintenance
+
+    /// Runs the timers that traffic alone never affects.
+    private mutating func maintain(now: Instant) {
+        // While the node enters or leaves a room, or removes a member, any turn may bring that further.
+        needsMaintenance = !lifecycle.isMember || keeper?.pendingRemoval != nil
+        advanceEntry(to: now)
+        advanceRemoval(now: now)
+        if recordDue ?? .distantFuture <= now {
+            recordDue = nil
+            recordAddresses()
+        }
+        if let runtime {
+            runtime.expireAbsences(now: now)
+            supportNextLevel(now: now)
+            raiseLevel(now: now)
+            // At level 0, a move that this node cannot decide arrives without a change of the room.
+            let mayHoldMove: Bool = configuration.declinesHosting && runtime.level == .base
+            if mayHoldMove || runtime.isLeaseReviewDue(now: now) { reviewLeases(now: now) }
+        }
+        advancePlayback(to: now)
+        maintainLinks(now: now)
     }
 
-    /// The room's replicated state as the application was told of it; `nil` outside every room.
-    package var room: RoomState? { inspectConsensus { _ in observer.seen } }
-
-    /// The same as this node has applied it, which only the observer need know.
-    var appliedRoom: RoomState? { inspectConsensus { $0.machine } }
-
-    /// The installed view.
-    package var view: View? { inspectConsensus { $0.view } ?? nil }
-
-    /// The pair with `nodeID`, if one is up.
-    func link(_ nodeID: NodeID) -> Link? {
-        let index: Int = links.partitionPoint { !($0.process.nodeID < nodeID) }
-        return index < links.count && links[index].process.nodeID == nodeID ? links[index] : nil
+    private mutating func maintainLinks(now: Instant) {
+        dialContacts(now: now)
+        if let peer = directory.advance(links: links, endpoint: &endpoint, now: now) {
+            endpoint.sendControl(machine: .rosterDigest, (roster?.digest ?? .zero).bytes, to: peer)
+        }
+        if prober.advance(links: links, endpoint: &endpoint, now: now) {
+            messaging.roundTrip = links.reduce(.zero) {
+                max($0, endpoint.roundTripTimeout(to: $1.process.nodeID) ?? .zero)
+            }
+        }
     }
-}
 
-/// A node with a live pair.
-struct Link: Sendable {
-    var process: ProcessID
-    let supportedLevel: FeatureLevel
-    /// When consensus was last told that something came.
-    var heard: Instant
-    var heardBytes: UInt64 = 0
-    /// Whether its beacons arrive.
-    var isDiscovered: Bool = false
-    /// How its beacons name it, once one has arrived.
-    var reference: UInt64?
-    var lane: ConsensusLane = ConsensusLane()
+    /// Sends what discovery has ready, and returns when maintenance is due again.
+    private mutating func finishMaintenance(
+        now: Instant,
+        into batch: inout DatagramBatch
+    ) -> Instant? {
+        let announcement: Announcement = announcement
+        discovery.poll(now: now, announcing: announcement, into: &batch)
+        mismatches.poll(now: now, into: &batch)
+        var deadline: Instant? = discovery.deadline(announcing: announcement)
+        deadline = earliest(deadline, earliest(mismatches.deadline, directory.deadline))
+        deadline = earliest(deadline, earliest(prober.deadline, playback.deadline))
+        deadline = earliest(deadline, earliest(search?.deadline, recordDue))
+        // Outside a room nobody is dialed.
+        guard let runtime else { return deadline }
+        deadline = earliest(deadline, earliest(contacts.deadline, lifecycle.deadline))
+        return earliest(deadline, earliest(runtime.deadline, keeper?.deadline))
+    }
 }

@@ -1,6 +1,7 @@
 package import MeshMessaging
 package import MeshConsensus
 import MeshCrypto
+package import MeshSession
 package import MeshTransport
 package import MeshWire
 
@@ -51,9 +52,9 @@ extension Engine {
     package var status: EngineStatus {
         EngineStatus(
             process: process,
-            phase: membership.phase,
-            roomName: membership.record?.name ?? "",
-            view: summary,
+            phase: lifecycle.reportedPhase,
+            roomName: runtime?.name ?? "",
+            view: runtime?.summary,
             role: inspectConsensus { $0.role },
             applied: inspectConsensus { $0.applied },
             head: inspectConsensus { $0.head },
@@ -71,7 +72,7 @@ extension Engine {
             },
             relays: relays,
             versionMismatches: mismatches.recent,
-            replacedAt: replacedAt,
+            replacedAt: exitCause.replacedAt,
             openInvites: endpoint.inviteDetails.count,
             endpoint: endpoint.statistics,
             messages: messaging.statistics,
@@ -82,6 +83,37 @@ extension Engine {
 }
 
 extension Engine {
+    /// Lets `body` look at the consensus of the room this node is in; `nil` outside every room.
+    package func inspectConsensus<Seen>(_ body: (borrowing Consensus<RoomState>) -> Seen) -> Seen? {
+        runtime.map { body($0.consensus) }
+    }
+
+    /// The rule that the room follows, once it is known.
+    package var policy: PartitionPolicy? { runtime?.consensus.policy }
+
+    /// Whether the room's state is still the stored one, whose processes may all have ended.
+    package var isRecovering: Bool { runtime?.consensus.isRecovering == true }
+
+    /// Whether the stored state may lack something that this node has acknowledged.
+    package var isStale: Bool { runtime?.consensus.isStale == true }
+
+    /// How the last stay in a room has ended, or what is known so far about the end of this one.
+    package var exitCause: ExitCause { lifecycle.exitCause }
+
+    package var levelStatus: LevelStatus? {
+        roster.flatMap { runtime?.levelStatus(roster: $0, links: links) }
+    }
+
+    /// Whether the room follows the majority, and a node may be in another part of it that has that.
+    package func mayBeWithMajority(_ node: NodeID) -> Bool {
+        runtime?.mayBeWithMajority(node) == true
+    }
+
+    /// The connected programs that this node has admitted.
+    package var connectedPrograms: [NodeID] {
+        links.nodes.filter { roster?.owners[$0] == process.nodeID }
+    }
+
     /// The open invitations, oldest first.
     package var invites: [OpenInvite] { endpoint.inviteDetails }
 
@@ -106,7 +138,7 @@ extension Engine {
         return ofTransport + (ofConsensus ?? [])
     }
 
-    package func isConnected(to node: NodeID) -> Bool { link(node) != nil }
+    package func isConnected(to node: NodeID) -> Bool { links[node] != nil }
 
     /// Whether a node is connected and acknowledges what it is sent.
     package func isInReach(_ node: NodeID) -> Bool {
@@ -123,15 +155,4 @@ extension Engine {
 
     /// Returns the connected node that is, or may be, at `address`.
     package func node(at address: SocketAddress) -> NodeID? { endpoint.node(at: address) }
-}
-
-extension Membership {
-    /// The phase as the application sees it.
-    var phase: RoomPhase {
-        switch self {
-        case .none: .none
-        case .searching, .entering, .resuming: .connecting
-        case .member, .leaving: .joined
-        }
-    }
 }

@@ -121,19 +121,11 @@ extension Node {
 
     /// Resumes a stored room with the secret, the roster and the address that an inviter gave.
     private func resume(invited granted: MeshEngine.RoomRecord) async throws(JoinError) -> Room {
-        guard var record = try? storage.load(granted.secret.room) else { throw .notAdmitted }
-        guard record.level <= supportedLevel else {
-            throw JoinError(.outdated(needs: record.level))
+        guard let stored = try? storage.load(granted.secret.room) else { throw .notAdmitted }
+        guard stored.record.level <= supportedLevel else {
+            throw JoinError(.outdated(needs: stored.record.level))
         }
-        var roster: Roster? = granted.roster
-        if let known = record.roster { roster?.merge(known) }
-        do { try roster?.merge(removals: storage.formerRemovals(in: granted.secret.room)) } catch {
-            throw .notAdmitted
-        }
-        (record.roster, record.addresses) = (roster, granted.addresses + record.addresses)
-        // A record whose secrets were forgotten has no policy either; the stored state has it.
-        if record.secret.counter == 0 { record.policy = nil }
-        record.secret = granted.secret
+        guard let record = try? stored.record(mergedWith: granted) else { throw .notAdmitted }
         do {
             if let room = try await resume(record) { return room }
         } catch {

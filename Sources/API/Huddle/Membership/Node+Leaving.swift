@@ -79,24 +79,24 @@ extension Node {
 
     private func depart() async throws(HuddleError) -> String? {
         await dismissPrograms()
-        let room: RoomID? = storage.record?.secret.room
+        let stored: StoredRoom? = storage.record.map(StoredRoom.init(member:))
+        let room: RoomID? = stored?.record.secret.room
         let isShared: Bool =
             admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
-        // Only a durable member in the view is sure to get what this node has acknowledged.
-        let isAlone: Bool =
-            stay.view?.isUsable != true || stay.view?.members.count(where: \.isDurable) == 1
-        let (name, roster): (String, Roster?) = (currentRoomName, storage.record?.roster)
-        let level: FeatureLevel = storage.record?.level ?? .base
+        let view: ViewSummary? = stay.view
+        let name: String = currentRoomName
         // A pending entry reports that it was cancelled, not that nothing was found.
         if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
         guard case .left? = await perform({ .leaveRoom($0, isFinal: true) }) else {
             throw abandoned
         }
         storage.record = nil
-        guard let room else { return nil }
-        let isSoleCopy: Bool = isShared && (isAlone || driver.engine.hasLeftUnconfirmed)
+        guard let stored, let room else { return nil }
+        let isConfirmed: Bool = !driver.engine.exitCause.isUnconfirmed
+        let isSoleCopy: Bool =
+            isShared && StoredRoom.holdsSoleCopy(in: view, isConfirmed: isConfirmed)
         if isSoleCopy {
-            storage.forgetSecrets(of: room, name: name, roster: roster, level: level)
+            storage.forgetSecrets(of: stored, name: name)
         } else {
             storage.delete(room)
         }

@@ -1,5 +1,6 @@
 import MeshConsensus
 import MeshEngine
+import MeshStore
 import MeshWire
 
 /// The `state` field of a room's record.
@@ -23,13 +24,38 @@ struct RecordState {
         policy.encode(into: &writer)
         if level > .base { writer.write([4, level.number]) }
         guard !isEvicted else {
-            return writer.bytes + [0xff] + (roster?.encodedRemovals ?? removals)
+            return writer.bytes + [0xff] + removals
         }
         return writer.bytes + (roster.map { [isDurable ? 3 : 2] + $0.encoded } ?? [])
     }
 }
 
 extension RecordState {
+    init(_ room: StoredRoom, isDurable: Bool) {
+        self.init(
+            policy: room.record.policy ?? .available,
+            level: room.record.level,
+            roster: room.record.roster,
+            isDurable: isDurable,
+            isEvicted: room.standing != .member,
+            removals: room.encodedRemovals
+        )
+    }
+
+    /// Returns the room of the file that has this state.
+    func room(in file: MeshStore.RoomRecord) -> StoredRoom {
+        var record: MeshEngine.RoomRecord = MeshEngine.RoomRecord(
+            secret: file.secret,
+            name: file.name,
+            addresses: file.addresses,
+            policy: policy
+        )
+        record.roster = roster
+        record.level = level
+        return isEvicted
+            ? StoredRoom(former: record, encodedRemovals: removals) : StoredRoom(member: record)
+    }
+
     init(decoding bytes: [UInt8]) throws(WireError) {
         guard !bytes.isEmpty else { return }
         var reader: ByteReader = ByteReader(bytes.raw)

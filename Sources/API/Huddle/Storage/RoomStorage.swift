@@ -94,28 +94,26 @@ final class RoomStorage {
     }
 
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
-    func save(_ record: MeshEngine.RoomRecord, name: String, isEvicted: Bool = false) {
-        (self.record, rejection) = (record, isEvicted ? .removed : nil)
-        let state: RecordState = RecordState(
-            policy: record.policy ?? .available,
-            level: record.level,
-            roster: record.roster,
-            isDurable: database != nil,
-            isEvicted: isEvicted
-        )
-        let stored: MeshStore.RoomRecord = MeshStore.RoomRecord(
-            secret: record.secret,
-            name: name,
-            addresses: record.addresses,
-            state: state.encoded,
-            savedSeconds: SystemClock.unixSeconds()
-        )
+    func save(_ room: StoredRoom, name: String) {
+        record = room.record
+        rejection = room.standing == .removed ? .removed : nil
+        let stored: MeshStore.RoomRecord = encode(room, name: name)
         if let saved,
             (saved.name, saved.addresses, saved.state) == (name, stored.addresses, stored.state)
         {
             return
         }
         save(stored)
+    }
+
+    private func encode(_ room: StoredRoom, name: String) -> MeshStore.RoomRecord {
+        MeshStore.RoomRecord(
+            secret: room.record.secret,
+            name: name,
+            addresses: room.record.addresses,
+            state: RecordState(room, isDurable: database != nil).encoded,
+            savedSeconds: SystemClock.unixSeconds()
+        )
     }
 
     private func save(_ stored: MeshStore.RoomRecord) {
@@ -220,18 +218,10 @@ final class RoomStorage {
     }
 
     /// Overwrites a room's record, and keeps its state for a later invitation.
-    func forgetSecrets(of room: RoomID, name: String, roster: Roster?, level: FeatureLevel) {
+    func forgetSecrets(of room: StoredRoom, name: String) {
         var random: SystemSecrets = SystemSecrets()
         closeDatabase()
-        save(
-            MeshStore.RoomRecord(
-                secret: RoomSecret(room: room, counter: 0, secret: random.secret()),
-                name: name,
-                addresses: [],
-                state: RecordState(level: level, roster: roster, isEvicted: true).encoded,
-                savedSeconds: SystemClock.unixSeconds()
-            )
-        )
+        save(encode(room.afterLeaving(overwritingWith: &random), name: name))
     }
 
     /// Deletes a room's files; ``failure`` says why if some remain.
@@ -289,52 +279,28 @@ final class RoomStorage {
 
     /// Returns the room that was stored last, unless that room has rejected the node with this key.
     func load(for key: NodeID) throws(HuddleError) -> MeshEngine.RoomRecord? {
-        guard let (record, isEvicted) = try find(nil) else { return nil }
-        // A room that never had another member has nobody to invite a new key.
-        let isUnknown: Bool =
-            record.roster.map {
-                !$0.isOpen && !$0.members.contains(key) && $0.permanentMembers.count > 1
-            } == true
-        rejection = isEvicted ? .removed : isUnknown ? .unknownKey : nil
-        return rejection == nil ? record : nil
-    }
-
-    /// Returns the record of a room, even if the node has left it or was removed.
-    func load(_ room: RoomID) throws(HuddleError) -> MeshEngine.RoomRecord? {
-        try find(room)?.record
-    }
-
-    /// Returns the encoded removals that the node knew of when it left a room or was removed from it.
-    func formerRemovals(in room: RoomID) -> [UInt8] {
-        let stored: MeshStore.RoomRecord? = try? store?.load().records.first { $0.room == room }
-        return stored.flatMap { try? RecordState(decoding: $0.state) }?.removals ?? []
+        guard let room = try load(nil) else { return nil }
+        rejection = room.standing == .removed ? .removed : room.rejects(key) ? .unknownKey : nil
+        return rejection == nil ? room.record : nil
     }
 
     /// Returns the given room, or else the last one that the node has not left of its own will.
-    private func find(
-        _ room: RoomID?
-    ) throws(HuddleError) -> (record: MeshEngine.RoomRecord, isEvicted: Bool)? {
+    func load(_ id: RoomID?) throws(HuddleError) -> StoredRoom? {
         guard let store else { return nil }
         do {
             let contents = try store.load()
             // Resuming an older room in place of the current one would hide the damage.
-            if room == nil, let failure = contents.latestFailure { throw failure }
+            if id == nil, let failure = contents.latestFailure { throw failure }
             for failure in contents.failures { health.note("\(failure)") }
             for path in contents.orphans { health.note(Self.orphanNote(path)) }
-            let found: MeshStore.RoomRecord? = try contents.records.first {
-                guard room == nil else { return $0.room == room }
-                return try $0.secret.counter != 0 || !RecordState(decoding: $0.state).isEvicted
+            for file in contents.records where id == nil || file.room == id {
+                let state: RecordState = try RecordState(decoding: file.state)
+                let room: StoredRoom = state.room(in: file)
+                guard id != nil || room.standing != .left else { continue }
+                durableRoom = state.isDurable ? file.room : nil
+                return room
             }
-            guard let stored = found else { return nil }
-            var record: MeshEngine.RoomRecord = MeshEngine.RoomRecord(
-                secret: stored.secret,
-                name: stored.name,
-                addresses: stored.addresses
-            )
-            let state: RecordState = try RecordState(decoding: stored.state)
-            (record.policy, record.roster, record.level) = (state.policy, state.roster, state.level)
-            durableRoom = state.isDurable ? stored.room : nil
-            return (record, state.isEvicted)
+            return nil
         } catch is WireError {
             throw HuddleError(
                 .roomFile,

@@ -28,7 +28,9 @@ package struct LevelStatus: Hashable, Sendable {
 /// Nobody's support is stored, because a member may be downgraded whenever it is not running.
 struct LevelTracker: Sendable {
     /// The highest level that this node has seen in the room; a node without a disk may have an older state.
-    var required: FeatureLevel = .base
+    private(set) var required: FeatureLevel
+    private let node: NodeID
+    private let supported: FeatureLevel
     private var view: Epoch?
     /// The roster digests that peers have sent during that view.
     private var rosters: [NodeID: Digest] = [:]
@@ -36,6 +38,54 @@ struct LevelTracker: Sendable {
     private var proposed: FeatureLevel = .base
     /// The last roster digest that this node has sent to a leader.
     private var report: (digest: Digest, view: Epoch, repeatAt: Instant)?
+
+    init(of process: ProcessID, supported: FeatureLevel, at level: FeatureLevel) {
+        node = process.nodeID
+        self.supported = supported
+        required = level
+    }
+
+    mutating func require(_ level: FeatureLevel) {
+        assert(
+            level > required && level <= supported,
+            "a level only rises, as far as it is supported"
+        )
+        required = level
+    }
+
+    /// Counts every permanent member of the roster, and the temporary ones in the view or in reach.
+    func status(in view: View, roster: Roster, links: [Link]) -> LevelStatus {
+        let listed: [ProcessID] = view.members.map(\.process)
+        // The connection of a node that crashed while leaving outlasts its membership.
+        let connected: [NodeID] = links.nodes.filter {
+            roster.isOpen || roster.members.contains($0)
+        }
+        let nodes: Set<NodeID> = Set(roster.permanentMembers + listed.map(\.nodeID) + connected)
+        return LevelStatus(
+            level: required,
+            members: nodes.sorted().map { member in
+                guard member != node else {
+                    return LevelStatus.Member(node: node, supported: supported)
+                }
+                let present: Link? = links[member].flatMap {
+                    listed.contains($0.process) ? $0 : nil
+                }
+                return LevelStatus.Member(node: member, supported: present?.supportedLevel)
+            }
+        )
+    }
+
+    /// Returns the level that the leader of `view` may propose, if all members support one above `level`.
+    func next(
+        after level: FeatureLevel,
+        in view: View,
+        roster: Roster,
+        links: [Link]
+    ) -> FeatureLevel? {
+        guard isRosterShared(roster.digest, in: view) else { return nil }
+        let common: FeatureLevel = status(in: view, roster: roster, links: links).common
+        return common > max(level, proposed(in: view.epoch)) ? common : nil
+    }
 
     /// Returns whether the leader needs this node's digest; it is repeated, because its frame may be lost.
     mutating func shouldReport(roster digest: Digest, in epoch: Epoch, now: Instant) -> Bool {
@@ -52,7 +102,7 @@ struct LevelTracker: Sendable {
     }
 
     /// Whether the other members have shown during this view that they know of no further member.
-    func isRosterShared(_ digest: Digest, in current: View) -> Bool {
+    private func isRosterShared(_ digest: Digest, in current: View) -> Bool {
         current.members.allSatisfy {
             $0.process == current.leader
                 || view == current.epoch && rosters[$0.process.nodeID] == digest

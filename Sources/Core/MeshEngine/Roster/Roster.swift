@@ -50,7 +50,10 @@ package struct Roster: Sendable {
     }
 
     /// Contains the secrets.
-    package var encoded: [UInt8] { update(with: certificates).encoded }
+    package var encoded: [UInt8] { whole.encoded }
+
+    /// The update that has all certificates.
+    var whole: RosterUpdate { update(with: certificates) }
 
     /// The removals alone, which a node keeps while it is out of the room; empty if there are none.
     package var encodedRemovals: [UInt8] { removals.isEmpty ? [] : RosterUpdate.encode(removals) }
@@ -236,14 +239,16 @@ package struct Roster: Sendable {
 
     /// Replaces the secret unless it is newer than every removal.
     mutating func rotateIfDue(using source: inout some SecretSource) {
-        guard secret.counter < dueCounter else { return }
+        guard isRotationDue else { return }
         secret = RoomSecret(room: secret.room, counter: dueCounter, secret: source.secret())
         evaluate()
     }
 
+    var isRotationDue: Bool { secret.counter < dueCounter }
+
     private var dueCounter: UInt32 { firstSecret.counter &+ UInt32(removals.count) }
 
-    package mutating func merge(_ other: Roster) { merge(other.update(with: other.certificates)) }
+    package mutating func merge(_ other: Roster) { merge(other.whole) }
 
     /// Adds what is authentic and fits the limits.
     mutating func merge(_ update: RosterUpdate) {

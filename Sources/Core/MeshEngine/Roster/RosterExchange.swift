@@ -6,12 +6,6 @@ import MeshWire
 ///
 /// Updates share reliable channel 0 with consensus. A digest in a CONTROL frame finds what they missed.
 struct RosterExchange {
-    /// The first byte of an update, which no consensus message has.
-    static let updateType: UInt8 = 0xf0
-    /// The only byte of a request that the receiver leave the room for good.
-    static let dismissalType: UInt8 = 0xf1
-    /// The only byte of a notice that the sender is in the room, and needs its invitation no more.
-    static let arrivalType: UInt8 = 0xf2
     private static let repairSpacing: Duration = .milliseconds(500)
 
     /// The removals that each peer is known to have applied.
@@ -41,10 +35,16 @@ struct RosterExchange {
         guard digest != roster.digest.bytes else { return applied[peer] = roster.removalDigest }
         guard nextRepair[peer] ?? now <= now else { return }
         nextRepair[peer] = now + Self.repairSpacing + (endpoint.roundTripTimeout(to: peer) ?? .zero)
-        Self.send([Self.updateType] + roster.encoded, to: [peer], endpoint: &endpoint, now: now)
+        Self.send(.update(roster.whole), to: [peer], endpoint: &endpoint, now: now)
     }
 
-    static func send(_ bytes: [UInt8], to peers: [NodeID], endpoint: inout Endpoint, now: Instant) {
+    static func send(
+        _ message: RosterMessage,
+        to peers: [NodeID],
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        let bytes: [UInt8] = message.encoded
         let options: SendOptions = SendOptions(isOrdered: false, expires: now + .seconds(60))
         for peer in peers {
             // If the channel is full, a later digest repairs the difference.

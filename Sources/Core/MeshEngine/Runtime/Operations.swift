@@ -63,19 +63,14 @@ struct Operations: Sendable {
         }
     }
 
-    /// Gives up everything, when the room is left; the requests that waited and what for.
-    mutating func abandon() -> [(request: RequestID, isRead: Bool)] {
+    /// The requests that wait, oldest first, and what for.
+    var waitingRequests: [(request: RequestID, isRead: Bool)] {
         let reads = Set(
             // order: only looked up, below in the order of the requests
             operations.values.compactMap { operation in
                 if case .read(let request) = operation { request } else { nil }
             }
         )
-        defer {
-            operations = [:]
-            unanswered = []
-            waiting = []
-        }
         return waiting.map { ($0, reads.contains($0)) }
     }
 }

@@ -1,0 +1,197 @@
+import MeshConsensus
+import MeshMessaging
+import MeshSession
+import MeshTransport
+import MeshWire
+
+// Passes what consensus puts out to the peers, the disk, the other components and the application.
+extension Engine {
+    mutating func receive(_ output: ConsensusOutput, now: Instant) {
+        guard output.events.isEmpty || adoptLevel(now: now) else { return }
+        for message in output.messages { send(message, now: now) }
+        for write in output.writes {
+            // The others count on this vote from now on, so the node must be able to come back.
+            if lifecycle.isEntering, write.snapshots != nil { storeRecord() }
+            events.append(.store(write))
+        }
+        for event in output.events { receive(event, now: now) }
+        guard !output.events.isEmpty else { return }
+        needsMaintenance = true
+        observeRoom(now: now)
+        reviewLeases(now: now)
+    }
+
+    /// Sends a message, unless its recipient is gone, has been replaced or has missed a removal.
+    private mutating func send(_ message: OutgoingMessage, now: Instant) {
+        guard let index = links.index(of: message.to.nodeID), links[index].process == message.to,
+            keeper?.isCurrent(message.to.nodeID) == true
+        else { return }
+        links[index].lane.send(message, endpoint: &endpoint, now: now)
+    }
+
+    private mutating func receive(_ event: ConsensusEvent, now: Instant) {
+        switch event {
+        case .viewInstalled, .viewUsable, .roleChanged:
+            viewChanged(now: now)
+        case .completed(let ticket, let result):
+            guard let request = runtime?.takeRequest(for: ticket) else { return }
+            complete(request, isLeavingAlone ? .failure(.notJoined) : committed(result), now: now)
+        case .readReady(let ticket, let position):
+            runtime?.didRead(ticket, now: now)
+            guard let request = runtime?.takeRequest(for: ticket) else { return }
+            events.append(.readReady(request, .success(position)))
+        case .readRefused(let ticket, let error):
+            guard let request = runtime?.takeRequest(for: ticket) else { return }
+            events.append(.readReady(request, .failure(.refused(error))))
+        case .merged(let report):
+            events.append(.merged(report))
+        case .branchDiscarded(let entries):
+            events.append(.branchDiscarded(entries.compactMap(DiscardedWrite.init)))
+        case .evidence(let against, _, _):
+            events.append(.evidence(against: against.nodeID))
+        case .contactWanted(let process):
+            runtime?.requestContact(with: process.nodeID)
+        case .left(let reason):
+            let owner: NodeID? = roster?.owners[process.nodeID]
+            exitRoom(lifecycle.exitCause.exit(for: reason, owner: owner, now: now), now: now)
+        case .refused(.full): transition(.failed(.roomFull), now: now)
+        case .refused(.duplicateIdentity): transition(.failed(.duplicateIdentity), now: now)
+        case .refused: transition(.failed(nil), now: now)
+        case .estranged:
+            runtime?.expel(roster?.revoked ?? [], now: now)
+        case .applied, .stateReplaced, .linkShaky:
+            break  // The room is observed once the batch is through, and beacons follow the view.
+        }
+    }
+
+    /// Reacts to a new view, a new leader, or a new role of this node.
+    private mutating func viewChanged(now: Instant) {
+        guard let runtime, let view, let summary = runtime.summary else { return }
+        discovery.setView(view.epoch)
+        messaging.isPrimary = view.primary
+        events.append(.view(summary))
+        reviewPlayback(now: now)
+        runtime.expel(roster?.revoked ?? [], now: now)
+        guard runtime.isUsable else { return }
+        guard lifecycle.isMember else { return transition(.usable, now: now) }
+        // A node that has waited for a majority is in its first view only now.
+        if runtime.consensus.machine.member(process)?.profile.isEmpty == true {
+            showProfile(for: nil, now: now)
+        }
+    }
+
+    // MARK: Results
+
+    /// Passes a command's result to the session protocol that submitted it, or else to the application.
+    mutating func complete(
+        _ request: RequestID,
+        _ result: Result<Committed, SubmitFailure>,
+        now: Instant
+    ) {
+        let outcome: CommandResult? = try? result.get().result
+        runtime?.didComplete(request, result: outcome)
+        guard !messaging.complete(request, result: outcome, now: now) else { return }
+        events.append(.completed(request, result))
+    }
+
+    /// Whether this node is cut off, has no disk and is about to leave, so that a write would end with it.
+    private var isLeavingAlone: Bool {
+        deferred.isLeavingRoom && !process.isDurable && view?.members.count == 1
+            && runtime?.consensus.estranged.isEmpty == false
+    }
+
+    private func committed(
+        _ result: Result<Completion, SubmitError>
+    ) -> Result<Committed, SubmitFailure> {
+        switch result {
+        case .success(let completion):
+            // Nobody but this version's own machine made these bytes; `.sequenced` has none.
+            let result = try? CommandResult(decoding: completion.result)
+            return .success(Committed(position: completion.position, result: result ?? .done))
+        case .failure(let error):
+            return .failure(.refused(error))
+        }
+    }
+
+    // MARK: Feature levels
+
+    /// Acts on the level of the applied state, before anything that follows from it is sent or stored.
+    ///
+    /// Returns `false` if this node is too old for that state, and is therefore out of the room.
+    private mutating func adoptLevel(now: Instant) -> Bool {
+        guard let level = runtime?.unadoptedLevel else { return true }
+        guard level <= configuration.features.level else {
+            exitRoom(.outdated(needs: level), now: now)
+            return false
+        }
+        runtime?.adopt(level)
+        endpoint.require(level, now: now)
+        // An older version must find the level in the record before it opens the database.
+        storeRecord()
+        return true
+    }
+
+    /// As leader, proposes a higher level if all members support one.
+    func raiseLevel(isWaiting: Bool = false, now: Instant) {
+        guard let runtime, configuration.features.level > runtime.level, lifecycle.isMember,
+            let roster
+        else { return }
+        runtime.raiseLevel(isWaiting: isWaiting, roster: roster, links: links, now: now)
+    }
+
+    /// Sends the leader what it needs to raise the level; the periodic exchange takes a second per member.
+    mutating func supportNextLevel(now: Instant) {
+        guard let runtime, configuration.features.level > runtime.level,
+            let digest = roster?.digest,
+            let leader = runtime.leaderAwaitingDigest(digest, links: links, now: now)
+        else { return }
+        endpoint.sendControl(machine: .rosterDigest, digest.bytes, to: leader)
+    }
+
+    // MARK: The room's state
+
+    /// Lets the locks and ephemeral values act on a change of the room, of the view or of the time.
+    func reviewLeases(now: Instant) {
+        guard let runtime else { return }
+        let hosting: [Correction] =
+            configuration.declinesHosting
+            ? Hosting.corrections(in: runtime.state, of: process, messaging: messaging) : []
+        events.append(contentsOf: runtime.reviewLeases(adding: hosting, now: now))
+    }
+
+    /// Tells the application and the other components what has changed in the room's state.
+    private mutating func observeRoom(now: Instant) {
+        // Until it is admitted, a resuming node may still discard what it has learned.
+        guard let runtime, !lifecycle.isResuming || runtime.consensus.role != .joining else {
+            return
+        }
+        let changes: [RoomEvent] = runtime.observe()
+        if !changes.isEmpty {
+            publish(changes, of: runtime.state, now: now)
+            runtime.follow(changes, now: now)
+            reviewPlayback(now: now)
+        }
+        // This comes last, so that the messages which waited for the changes follow them.
+        messaging.advance(to: runtime.consensus.applied, hasChanges: !changes.isEmpty, now: now)
+    }
+
+    /// Emits room changes after the messages that precede them, and before those they admit.
+    mutating func publish(_ changes: [RoomEvent], of room: RoomState?, now: Instant) {
+        messaging.update(room, changes: changes, process: process, now: now)
+        events.append(contentsOf: changes.map(Event.room))
+        messaging.apply(changes, endpoint: &endpoint)
+        attachments.update(room, changes: changes, process: process, now: now)
+    }
+}
+
+extension DiscardedWrite {
+    /// The write in the entry; `nil` if nobody had been told that it was done.
+    fileprivate init?(_ entry: DiscardedEntry) {
+        guard entry.isCommitted else { return nil }
+        position = entry.position
+        origin = entry.command.origin.nodeID
+        session = entry.command.session
+        // A command of a later version is named by its place alone.
+        command = try? RoomCommand(type: entry.command.type, payload: entry.command.payload)
+    }
+}

@@ -1,0 +1,95 @@
+package import MeshConsensus
+import MeshCrypto
+package import MeshSession
+package import MeshWire
+
+// Binds the generic consensus to a room's state and to this project's cryptography.
+
+extension Consensus where Machine == RoomState {
+    init(
+        of record: RoomRecord,
+        process: ProcessID,
+        identity: Identity,
+        configuration: EngineConfiguration,
+        seed: UInt64,
+        now: Instant
+    ) {
+        let room: RoomID = record.secret.room
+        var settings: ConsensusConfiguration = ConsensusConfiguration(room: room)
+        settings.policy = record.policy
+        settings.paces = CommandType.paces
+        settings.verifiesOwnCommands = false
+        settings.retention = configuration.retention
+        configuration.consensus(&settings)
+        let verifier: any SignatureVerifier = configuration.verifier
+        self.init(
+            configuration: settings,
+            process: process,
+            // A node with a disk outranks the others, whose views could not outlast them.
+            ability: process.isDurable ? max(192, configuration.ability) : configuration.ability,
+            machine: .empty(configuration.retention, features: configuration.features),
+            digest: { Hash.digest(.entry, $0) },
+            verify: { command in
+                verifier.isValid(
+                    SignedMessage(
+                        .operation,
+                        room: room,
+                        fields: command.signedBytes,
+                        signer: command.origin.nodeID,
+                        signature: command.signature
+                    )
+                )
+            },
+            signing: Signing(
+                sign: { purpose, bytes in identity.sign(purpose.label, room: room, bytes).bytes },
+                verify: { purpose, node, bytes, signature in
+                    verifier.isValid(
+                        SignedMessage(
+                            purpose.label,
+                            room: room,
+                            fields: bytes,
+                            signer: node,
+                            signature: signature
+                        )
+                    )
+                }
+            ),
+            seed: seed,
+            now: now
+        )
+    }
+}
+
+extension SigningPurpose {
+    fileprivate var label: SignatureLabel {
+        switch self {
+        case .head: .head
+        case .relay: .relay
+        }
+    }
+}
+
+extension RoomState {
+    /// The state of a room that was just founded.
+    static var empty: RoomState { empty(.standard) }
+
+    static func empty(_ retention: RetentionLimits, features: FeatureSet = .current) -> RoomState {
+        RoomState(retention: retention, features: features) { Hash.digest(.participant, $0) }
+    }
+}
+
+extension RecoveredState {
+    /// Decodes a room's state; returns `nil` for a store that was never written.
+    package init?(
+        room stored: StoredState,
+        retention: RetentionLimits = .standard,
+        features: FeatureSet = .current
+    ) throws(WireError) {
+        guard stored != StoredState() else { return nil }
+        try self.init(
+            stored,
+            machine: RoomState.empty(retention, features: features),
+            digest: { Hash.digest(.entry, $0) }
+        )
+    }
+}

@@ -1,0 +1,339 @@
+import MeshConsensus
+import MeshCrypto
+import MeshMessaging
+import MeshSession
+import MeshWire
+
+/// What one process runs during one stay in a room: consensus, and all that follows the room's state.
+///
+/// The engine drops it at the end of the stay, so nothing here can reach the next room. Commands are
+/// numbered from 1 in each runtime. That is safe because each stay has a new process, whose numbers the
+/// room has never seen.
+final class RoomRuntime {
+    /// The engine passes messages, timers and links to it directly.
+    var consensus: Consensus<RoomState>
+
+    private let process: ProcessID
+    private let identity: Identity
+    private let configuration: EngineConfiguration
+    /// The record with which the stay began, and the addresses since.
+    private var base: RoomRecord
+    private var observer: RoomObserver = RoomObserver(seen: .empty)
+    private var operations: Operations = Operations()
+    private var levels: LevelTracker
+    private var leases: Leases = Leases()
+    private var upkeep: Upkeep = Upkeep()
+
+    init(
+        record: RoomRecord,
+        process: ProcessID,
+        identity: Identity,
+        configuration: EngineConfiguration,
+        links: [Link],
+        seed: UInt64,
+        now: Instant
+    ) {
+        assert(record.level <= configuration.features.level, "an outdated node stays outside")
+        self.process = process
+        self.identity = identity
+        self.configuration = configuration
+        base = record
+        levels = LevelTracker(
+            of: process,
+            supported: configuration.features.level,
+            at: record.level
+        )
+        consensus = Consensus(
+            of: record,
+            process: process,
+            identity: identity,
+            configuration: configuration,
+            seed: seed,
+            now: now
+        )
+        for link in links { consensus.reachable(link.process, now: now) }
+    }
+
+    /// Discards what a resuming process has learned, and continues the room by itself.
+    func continueAlone(links: [Link], seed: UInt64, now: Instant) {
+        assert(consensus.role == .joining, "a member keeps its log")
+        let promised: Epoch = consensus.promised
+        consensus = Consensus(
+            of: base,
+            process: process,
+            identity: identity,
+            configuration: configuration,
+            seed: seed,
+            now: now
+        )
+        for link in links { consensus.reachable(link.process, now: now) }
+        consensus.resume(promised: promised, now: now)
+    }
+
+    var deadline: Instant? { earliest(upkeep.deadline, leases.deadline) }
+
+    // MARK: The record
+
+    var id: RoomID { base.secret.room }
+    var name: String { base.name }
+    var knowsAddresses: Bool { !base.addresses.isEmpty }
+    /// The digest of the roster that was stored when the stay began.
+    var resumedRoster: Digest? { base.roster?.digest }
+
+    func record(with roster: Roster?) -> RoomRecord {
+        var record: RoomRecord = base
+        record.roster = roster
+        record.secret = roster?.secret ?? base.secret
+        record.policy = consensus.policy
+        record.level = levels.required
+        return record
+    }
+
+    /// Puts these addresses first; the earlier ones stay behind them, because their nodes may return.
+    func noteAddresses(_ present: [SocketAddress]) {
+        let former: [SocketAddress] = base.addresses.filter { !present.contains($0) }
+        base.addresses = Array((present + former).prefix(Limits.members))
+    }
+
+    // MARK: The view
+
+    /// Whether the process is in a committed view that takes commands.
+    var isUsable: Bool {
+        consensus.isUsable && (consensus.role == .member || consensus.role == .leader)
+    }
+
+    var summary: ViewSummary? {
+        guard let view = consensus.view else { return nil }
+        var suspension: ViewSummary.Suspension?
+        if case .suspended(let have, let need)? = consensus.suspension {
+            suspension = ViewSummary.Suspension(have: have, need: need)
+        }
+        return ViewSummary(
+            epoch: view.epoch,
+            members: view.members.map(\.process),
+            leader: consensus.isRecovering ? nil : view.leader,
+            isPrimary: consensus.isPrimary,
+            isUsable: consensus.isUsable && consensus.role != .suspended,
+            suspension: suspension
+        )
+    }
+
+    func mayBeWithMajority(_ node: NodeID) -> Bool {
+        let isSuspended: Bool = consensus.role == .suspended
+        let isPrimary: Bool = consensus.view?.primary == true
+        let isHere: Bool = consensus.view?.members.contains { $0.process.nodeID == node } == true
+        return consensus.policy.isMajority && (isSuspended || !isPrimary && !isHere)
+    }
+
+    /// Returns whether the other voters are too few to form a view without a node's consent.
+    func needsVote(of node: NodeID) -> Bool {
+        guard let view = consensus.view, view.voters.count <= 2 else { return false }
+        return view.members.contains { $0.process.nodeID == node && view.isVoter($0.process) }
+    }
+
+    /// As leader, ends the participation of removed members without a grace period.
+    func expel(_ revoked: Set<NodeID>, now: Instant) {
+        guard !revoked.isEmpty else { return }
+        let listed: [ProcessID] = consensus.view?.members.map(\.process) ?? []
+        for member in listed + consensus.estranged where revoked.contains(member.nodeID) {
+            consensus.expel(member, now: now)
+        }
+    }
+
+    // MARK: The state
+
+    /// The room's state as the application was told of it.
+    var state: RoomState { observer.seen }
+
+    /// Brings ``state`` up to date, and returns the changes.
+    func observe() -> [RoomEvent] { observer.observe(consensus.machine) }
+
+    /// Starts and stops the timers that depend on these changes.
+    func follow(_ changes: [RoomEvent], now: Instant) {
+        for change in changes {
+            leases.values.note(change)
+            upkeep.note(
+                change,
+                grace: configuration.grace,
+                unjoined: configuration.unjoinedLifetime,
+                now: now
+            )
+        }
+    }
+
+    /// As leader, ends the absences whose time is over; the others keep count in case they must lead.
+    func expireAbsences(now: Instant) {
+        let expired: [Upkeep.Absence] = upkeep.takeExpired(now: now, spacing: .seconds(2))
+        guard consensus.role == .leader else { return }
+        for absence in expired {
+            let command: RoomCommand =
+                absence.participant.map { .expire($0) } ?? .endSession(isExpiry: true)
+            sequence(command, session: absence.session, for: nil, now: now)
+        }
+    }
+
+    func noteExit(ofProgram program: ProcessID) { upkeep.noteExit(of: program) }
+
+    func requestContact(with node: NodeID) { upkeep.wanted(node) }
+
+    func takeRequestedContacts() -> [NodeID] { upkeep.takeWanted() }
+
+    // MARK: Commands and reads
+
+    /// The requests that have no answer yet, oldest first.
+    var waitingRequests: [(request: RequestID, isRead: Bool)] { operations.waitingRequests }
+
+    /// Signs a command and gives it to consensus; without a request, nobody waits for the answer.
+    @discardableResult
+    func sequence(
+        _ command: RoomCommand,
+        session: SessionID,
+        level: WriteLevel = .majority,
+        for request: RequestID?,
+        now: Instant
+    ) -> SubmitFailure? {
+        var signed: MeshConsensus.Command = MeshConsensus.Command(
+            type: configuration.features.type(of: command.type),
+            level: needsDisk(command, in: session) ? .durable : level,
+            requiresPrimary: command.demandsPrimary,
+            origin: Origin(process),
+            sequence: operations.nextSequence,
+            acknowledgedUpTo: operations.acknowledgedUpTo,
+            session: session,
+            payload: command.payload
+        )
+        signed.signature = identity.sign(.operation, room: id, signed.signedBytes).bytes
+        do {
+            operations.submitted(try consensus.submit(signed, now: now), request: request)
+            return nil
+        } catch {
+            return .refused(error)
+        }
+    }
+
+    func read(_ level: ReadLevel, for request: RequestID, now: Instant) {
+        operations.reading(consensus.read(level, now: now), request: request)
+    }
+
+    /// Takes the answer to a ticket, and returns the request that has waited for it.
+    func takeRequest(for ticket: Ticket) -> RequestID? { operations.answered(ticket) }
+
+    /// Returns whether a command must be refused while no member has a disk.
+    ///
+    /// A program would otherwise acknowledge a change to a stored session and lose it by exiting.
+    private func needsDisk(_ command: RoomCommand, in id: SessionID) -> Bool {
+        guard process.kind == .temporary, let session = observer.seen.session(id) else {
+            return false
+        }
+        switch command {
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .appendCommands:
+            return session.lifetime == .stored
+                || session.participants.contains(where: \.process.isDurable)
+        case .append, .acceptMove: return session.lifetime == .stored && observer.seen.level >= .one
+        default: return false
+        }
+    }
+
+    // MARK: Feature levels
+
+    /// The level of ``state``.
+    var level: FeatureLevel { observer.seen.level }
+
+    /// The level of the applied state, if it exceeds the one that this node demands of its peers.
+    var unadoptedLevel: FeatureLevel? {
+        let applied: FeatureLevel = consensus.machine.level
+        return applied > levels.required ? applied : nil
+    }
+
+    func adopt(_ level: FeatureLevel) { levels.require(level) }
+
+    func levelStatus(roster: Roster, links: [Link]) -> LevelStatus? {
+        consensus.view.map { levels.status(in: $0, roster: roster, links: links) }
+    }
+
+    func noteRosterDigest(_ digest: Digest, of peer: NodeID) {
+        if let epoch = consensus.view?.epoch { levels.note(roster: digest, of: peer, in: epoch) }
+    }
+
+    /// As leader, proposes the highest level that all members support.
+    ///
+    /// A node that is alone waits until a command `isWaiting` for it, so that an older guest can still join.
+    func raiseLevel(isWaiting: Bool, roster: Roster, links: [Link], now: Instant) {
+        guard consensus.role == .leader, consensus.isUsable, let view = consensus.view,
+            view.members.count > 1 || isWaiting,
+            let next = levels.next(after: level, in: view, roster: roster, links: links),
+            sequence(.raiseLevel(next, view: view.epoch), session: .zero, for: nil, now: now) == nil
+        else { return }
+        levels.didPropose(next, in: view.epoch)
+    }
+
+    /// Returns whether the log has this level, or will have it before this process's next command.
+    func hasOrProposes(_ needed: FeatureLevel) -> Bool {
+        needed <= level || consensus.view.map { needed <= levels.proposed(in: $0.epoch) } == true
+    }
+
+    /// Returns the leader if it needs this node's roster digest now in order to raise the level.
+    func leaderAwaitingDigest(_ digest: Digest, links: [Link], now: Instant) -> NodeID? {
+        guard consensus.role == .member, let view = consensus.view, let leader = view.leader,
+            links.allSatisfy({ $0.supportedLevel > level }),
+            levels.shouldReport(roster: digest, in: view.epoch, now: now)
+        else { return nil }
+        return leader.nodeID
+    }
+
+    // MARK: Leases
+
+    /// The locks that are held or waited for.
+    var lockRequests: [RequestID] { leases.locks.numbers }
+
+    /// Notes a command, and returns the answer if it has one at once.
+    func perform(_ command: LeaseCommand, now: Instant) -> Event? {
+        switch command {
+        case .lock(let request, let name, let session, let timeout):
+            let deadline: Instant? = timeout.map { now + $0 }
+            if !leases.locks.add(request, name: name, session: session, deadline: deadline) {
+                return .lock(request, .ended(.full))
+            }
+        case .unlock(let request):
+            if !leases.locks.release(request) { return .lock(request, .ended(.released)) }
+        case .renew: leases.renewal.hurry()
+        case .write(let request, let write): leases.values.willWrite(write, request: request)
+        case .end(let owner): leases.values.end(owner: owner)
+        }
+        return nil
+    }
+
+    func didComplete(_ request: RequestID, result: CommandResult?) {
+        leases.values.complete(request, result: result)
+    }
+
+    func didRead(_ ticket: Ticket, now: Instant) { leases.renewal.confirm(ticket, now: now) }
+
+    func isLeaseReviewDue(now: Instant) -> Bool { leases.deadline ?? .distantFuture <= now }
+
+    /// Submits what the locks and ephemeral values need now, and `others`; returns the locks' events.
+    func reviewLeases(adding others: [Correction], now: Instant) -> [Event] {
+        let status: Leases.Status = Leases.Status(
+            process: process,
+            primaryView: isUsable && consensus.isPrimary ? consensus.view?.epoch : nil,
+            isLeader: consensus.role == .leader,
+            maySubmit: isUsable && operations.isAnswered(leases.lastSequence)
+        )
+        let review: LockClient.Review = leases.review(
+            observer.seen,
+            status,
+            adding: others + upkeep.expiries(in: observer.seen, isLeader: status.isLeader),
+            now: now
+        )
+        for correction in review.corrections {
+            guard
+                sequence(correction.command, session: correction.session, for: nil, now: now) == nil
+            else { break }
+            leases.lastSequence = operations.nextSequence - 1
+        }
+        if leases.renewalDeadline ?? .distantFuture <= now {
+            leases.renewal.didStart(consensus.read(.linearizable, now: now), now: now)
+        }
+        return review.events.map { .lock($0, $1) }
+    }
+}
