@@ -97,7 +97,7 @@ import Testing
         #expect(try reader.take(atMost: 4) == all)
         #expect(throws: Never.self) { try reader.finish() }
         // The first one's flags stand behind the count and the epoch.
-        bytes[17] = 8
+        bytes[17] = 16
         reader = ByteReader(bytes.raw)
         #expect(throws: WireError.reserved(at: 17)) {
             try reader.take(atMost: 4) as [PrimaryConfiguration]

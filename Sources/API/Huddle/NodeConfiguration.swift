@@ -58,6 +58,10 @@ public struct NodeConfiguration: Sendable {
     ///
     /// Level 0 keeps the room open to Huddle 1.0. The node cannot enter a room that already has a higher level.
     public var featureLevel: UInt8?
+    /// Whether the node is one of its room's servers; it counts only if the node stores the room in SQLite.
+    ///
+    /// If a room has servers, only they vote and lead its primary side. See <doc:ServersAndLaptops>.
+    public var isServer: Bool = false
     /// Whether the identity and the room secret exist in memory only.
     package var isEphemeral = false
     /// Whether the node joins sessions for the clients of a control socket.
@@ -96,6 +100,7 @@ public struct NodeConfiguration: Sendable {
             engine.features = FeatureSet(level: level, renumbering: nil)
         }
         engine.declinesHosting = servesClients
+        engine.isServer = isServer
         adapt(&engine)
     }
 

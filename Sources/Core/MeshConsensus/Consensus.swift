@@ -153,6 +153,16 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     /// Ends with `.left`, at the latest after 1.3 s and a few round trips.
     package mutating func leave(now: Instant) { at(now) { $0.leave(.requested) } }
 
+    /// Gives up a server's vote with the next ``leave(now:)``, because the node will not return.
+    package mutating func resignAsServer() { core.resignAsServer() }
+
+    /// Notes the nodes that are out of the room for good, so that views reserve nothing for them.
+    ///
+    /// Call it again after each new view.
+    package mutating func retire(_ nodes: Set<NodeID>, now: Instant) {
+        at(now) { $0.retire(nodes) }
+    }
+
     /// Removes a kicked process; only the leader acts on it, so every replica may call it.
     package mutating func expel(_ process: ProcessID, now: Instant) {
         at(now) { $0.expel(process) }
@@ -182,6 +192,10 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var suspension: SubmitError? {
         role == .suspended ? Quorum.shortage(core.context) : nil
     }
+    /// The voters without which this side cannot be primary; `nil` if it hears enough of them.
+    package var quorumGap: QuorumGap? { isPrimary ? nil : QuorumGap(core.context) }
+    /// The highest feature level that the log shows.
+    package var level: FeatureLevel { core.context.log.level }
     /// The configurations that a primary view must outweigh, as far as this process knows.
     package var required: [PrimaryConfiguration] { core.context.log.required }
     /// The newest view this process installed.

@@ -154,6 +154,17 @@ struct Coordinator: Sendable {
 
     mutating func expel(_ process: ProcessID) { membership.expel(process, &context) }
 
+    mutating func retire(_ nodes: Set<NodeID>) {
+        guard let view = context.view else { return }
+        let servers: [UInt64] = context.log.required.filter(\.hasServers).flatMap(\.tags)
+        context.retired = (servers + view.reservations.ranks.map(\.voter)).filter { voter in
+            // order: only tested for a match
+            nodes.contains { $0.owns(voter) }
+        }
+    }
+
+    mutating func resignAsServer() { context.resignAsServer() }
+
     mutating func leave(_ reason: LeaveReason) {
         guard context.role != .left, departure == nil else { return }
         guard context.log.isMember, !context.log.isHalted else { return end(with: .left(reason)) }
@@ -287,6 +298,7 @@ struct Coordinator: Sendable {
         let wantsChange: Bool =
             hasPromisedAway || membership.isChangeDue(now: now)
             || pipeline.leader?.needsNewView(context) == true
+            || MembershipManager.areServersOutdated(in: view, context)
         guard !suspects.isEmpty || wantsChange && membership.mayChangeView(now: now) else { return }
         // Without a quorum, an attempt would only raise the epoch.
         guard
@@ -319,6 +331,13 @@ struct Coordinator: Sendable {
             Probing.watch(leader, vouching: context.timeout(.vouching, for: leader), &context)
             || context.role == .suspended && !joiner.hasContacts
             || context.peers.isDistrusted(leader.tag)
+        // Any member may form a view, but the first server takes it over at once.
+        if view.hasServers, !view.isVoter(leader), view.voters[0] == context.me.voter,
+            !isSuspected, context.isUsable, departure == nil,
+            election.acceptsHandover(of: view, context)
+        {
+            return propose(Proposal(takeoverOf: view, context))
+        }
         guard election.takeTurn(against: leader, isSuspected: isSuspected, context) else { return }
         campaign(with: view.members.filter { $0.process != leader })
     }

@@ -1,9 +1,10 @@
 import MeshWire
 
 // A view, little-endian: epoch 16 · start epoch and index 24 · startHash 32 · flags u8 (1 primary,
-// 2 forced) · members: count, then process 48, ability u8, joined 24 each · departed: count,
-// processes · parents: count, epochs · required: count, then epoch 16, flags u8 (1 committed,
-// 2 forced, 4 durable), tags each.
+// 2 forced, 4 servers, 8 ranks) · members: count, then process 48, ability u8, joined 24 each ·
+// departed: count, processes · parents: count, epochs · required: count, then epoch 16, flags u8
+// (1 committed, 2 forced, 4 durable, 8 servers), tags each · with flag 4, absent servers: count,
+// voters · with flag 8, ranks: count, then voter u64, joined 24 each.
 // A process: NodeID 32 · incarnation u64 · tag u64.
 
 extension ProcessID: WireValue {
@@ -34,26 +35,64 @@ extension Member: WireValue {
 
 extension PrimaryConfiguration: WireValue {
     func encode(into writer: inout ByteWriter) {
-        let flags: UInt8 = (isCommitted ? 1 : 0) | (isForced ? 2 : 0) | (isDurable ? 4 : 0)
+        let flags: UInt8 =
+            (isCommitted ? 1 : 0) | (isForced ? 2 : 0) | (isDurable ? 4 : 0) | (hasServers ? 8 : 0)
         writer.put(epoch, flags, tags)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        let (epoch, flags): (Epoch, UInt8) = try (reader.take(), reader.takeFlags(7))
+        let (epoch, flags): (Epoch, UInt8) = try (reader.take(), reader.takeFlags(15))
         (self.epoch, tags) = (epoch, try reader.take(atMost: Limits.members))
         (isCommitted, isForced, isDurable) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
+        hasServers = flags & 8 != 0
+    }
+}
+
+extension Reservations.Rank: WireValue {
+    func encode(into writer: inout ByteWriter) { writer.put(voter, joined) }
+
+    init(reading reader: inout ByteReader) throws(WireError) {
+        try self.init(voter: reader.take(), joined: reader.take())
+    }
+}
+
+extension Reservations {
+    /// The flags of a view that say which parts follow; a view of level 0 has none.
+    fileprivate var flags: UInt8 { (absentServers == nil ? 0 : 4) | (ranks.isEmpty ? 0 : 8) }
+
+    fileprivate func encode(into writer: inout ByteWriter) {
+        if let absentServers { writer.put(absentServers) }
+        if !ranks.isEmpty { writer.put(ranks) }
+    }
+
+    /// Throws unless the servers among `members` can commit without the absent ones.
+    fileprivate init(
+        reading reader: inout ByteReader,
+        flags: UInt8,
+        members: [Member]
+    ) throws(WireError) {
+        if flags & 4 != 0 {
+            let present: Int = members.count(where: \.isServer)
+            guard present > 0, flags & 1 != 0 else { throw .invalid(at: reader.offset) }
+            let absent: [UInt64] = try reader.take(atMost: min(present, Limits.members - present))
+            absentServers = absent
+        }
+        guard flags & 8 != 0 else { return }
+        ranks = try reader.take(atMost: Limits.members)
+        guard !ranks.isEmpty else { throw .invalid(at: reader.offset) }
     }
 }
 
 extension View: WireValue {
     func encode(into writer: inout ByteWriter) {
-        let flags: UInt8 = (primary ? 1 : 0) | (forced ? 2 : 0)
+        let flags: UInt8 = (primary ? 1 : 0) | (forced ? 2 : 0) | reservations.flags
         writer.put(epoch, start, startHash, flags, members, departed, parents, required)
+        reservations.encode(into: &writer)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
         let (epoch, start): (Epoch, Position) = try (reader.take(), reader.take())
-        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(3))
+        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(15))
         let members: [Member] = try Member.readList(&reader)
         guard start.epoch == epoch, !members.isEmpty else { throw .invalid(at: reader.offset) }
         try self.init(
@@ -62,6 +101,7 @@ extension View: WireValue {
             departed: reader.take(atMost: Limits.members * 2),
             parents: reader.take(atMost: ConsensusLimits.parents),
             required: reader.take(atMost: ConsensusLimits.requiredConfigurations),
+            reservations: Reservations(reading: &reader, flags: flags, members: members),
             start: start,
             startHash: startHash,
             primary: flags & 1 != 0,

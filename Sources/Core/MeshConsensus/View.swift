@@ -6,8 +6,13 @@ package struct Member: Hashable, Sendable {
     package var process: ProcessID
     /// Declared at the join: mains, wired, memory; higher leads first.
     package var ability: UInt8
-    /// Where the view entry stands that first listed it.
+    /// Where the view entry stands that first listed it, or from level 1 on a predecessor with its disk.
     package var joined: Position
+
+    /// The ability by which a durable process declares itself a server.
+    package static let serverAbility: UInt8 = 255
+
+    package var isServer: Bool { ability == Self.serverAbility && process.isDurable }
 
     /// A member that joined at `joined`.
     package init(process: ProcessID, ability: UInt8, joined: Position) {
@@ -29,7 +34,7 @@ package struct Member: Hashable, Sendable {
 package struct PrimaryConfiguration: Hashable, Sendable {
     /// The view it was the membership of.
     package var epoch: Epoch
-    /// The view's ``View/voters``.
+    /// The view's ``View/voters``, and after them its absent servers.
     package var tags: [UInt64]
     /// Whether the view is known to have committed.
     package var isCommitted: Bool
@@ -37,6 +42,8 @@ package struct PrimaryConfiguration: Hashable, Sendable {
     package var isForced: Bool = false
     /// Whether the voters have disks; a view without any cannot succeed it as the primary.
     package var isDurable: Bool = false
+    /// Whether the voters are the room's servers.
+    package var hasServers: Bool = false
 
     /// What a resumed room knows of its past, that there was one; nobody outweighs it.
     static let unknown = Self(epoch: .zero, tags: [0], isCommitted: true)
@@ -80,26 +87,34 @@ package struct View: Hashable, Sendable {
         let departed: [ProcessID]
         let parents: [Epoch]
         let required: [PrimaryConfiguration]
+        let reservations: Reservations
 
         init(
             members: [Member],
             departed: [ProcessID],
             parents: [Epoch],
-            required: [PrimaryConfiguration]
+            required: [PrimaryConfiguration],
+            reservations: Reservations
         ) {
             self.members = members
             tags = members.map(\.process.tag)
-            let durable: [UInt64] = members.filter(\.process.isDurable).map(\.process.voter)
-            (voters, isDurable) = durable.isEmpty ? (tags, false) : (durable, true)
+            let hasServers: Bool = reservations.absentServers != nil
+            let eligible: [Member] = members.filter {
+                hasServers ? $0.isServer : $0.process.isDurable
+            }
+            isDurable = !eligible.isEmpty
+            voters = isDurable ? eligible.map(\.process.voter) : tags
             self.departed = departed
             self.parents = parents
             self.required = required
+            self.reservations = reservations
         }
 
         static func == (left: Lists, right: Lists) -> Bool {
             left === right
                 || left.members == right.members && left.departed == right.departed
                     && left.parents == right.parents && left.required == right.required
+                    && left.reservations == right.reservations
         }
 
         func hash(into hasher: inout Hasher) {
@@ -107,6 +122,7 @@ package struct View: Hashable, Sendable {
             hasher.combine(departed)
             hasher.combine(parents)
             hasher.combine(required)
+            hasher.combine(reservations)
         }
     }
 
@@ -122,11 +138,31 @@ package struct View: Hashable, Sendable {
     package var tags: [UInt64] { lists.tags }
     /// Whether any member has a disk.
     package var isDurable: Bool { lists.isDurable }
-    /// Who counts in quorums, in rank order: the members with disks, or all if there are none.
+    /// The members that count in quorums, in rank order: the servers, else those with disks, else all.
     package var voters: [UInt64] { lists.voters }
+    package var reservations: Reservations { lists.reservations }
+    /// Whether only servers vote; such a view is primary.
+    package var hasServers: Bool { lists.reservations.absentServers != nil }
+    package var absentServers: [UInt64] { lists.reservations.absentServers ?? [] }
+
+    /// How many of the ``voters`` must hold an entry before it commits.
+    ///
+    /// That is a majority of them and the absent servers together. If exactly half are absent, the
+    /// present ones win the tie, because they include the first in rank.
+    package var commitQuorum: Int {
+        let present: Int = lists.voters.count
+        return min(present, (present + (lists.reservations.absentServers?.count ?? 0)) / 2 + 1)
+    }
+
+    /// The feature level that a process needs in order to read this view.
+    package var level: FeatureLevel {
+        reservations != .none || required.contains(where: \.hasServers) ? .one : .base
+    }
 
     /// Whether a member counts in quorums.
-    package func isVoter(_ process: ProcessID) -> Bool { process.isDurable || !isDurable }
+    package func isVoter(_ process: ProcessID) -> Bool {
+        hasServers ? voters.contains(process.voter) : process.isDurable || !isDurable
+    }
 
     /// A view.
     package init(
@@ -135,13 +171,20 @@ package struct View: Hashable, Sendable {
         departed: [ProcessID] = [],
         parents: [Epoch] = [],
         required: [PrimaryConfiguration] = [],
+        reservations: Reservations = .none,
         start: Position,
         startHash: Digest,
         primary: Bool,
         forced: Bool = false
     ) {
         self.epoch = epoch
-        lists = Lists(members: members, departed: departed, parents: parents, required: required)
+        lists = Lists(
+            members: members,
+            departed: departed,
+            parents: parents,
+            required: required,
+            reservations: reservations
+        )
         self.start = start
         self.startHash = startHash
         self.primary = primary

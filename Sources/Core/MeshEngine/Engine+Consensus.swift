@@ -7,7 +7,10 @@ import MeshWire
 // Passes what consensus puts out to the peers, the disk, the other components and the application.
 extension Engine {
     mutating func receive(_ output: ConsensusOutput, now: Instant) {
-        guard output.events.isEmpty || adoptLevel(now: now) else { return }
+        // A learner stores views without an event, and version 1.0 cannot read those of level 1.
+        let mayRaiseLevel: Bool =
+            !output.events.isEmpty || !output.writes.isEmpty && runtime?.requiredLevel == .base
+        guard !mayRaiseLevel || adoptLevel(now: now) else { return }
         for message in output.messages { send(message, now: now) }
         for write in output.writes {
             // The others count on this vote from now on, so the node must be able to come back.
@@ -58,7 +61,7 @@ extension Engine {
         case .refused(.duplicateIdentity): transition(.failed(.duplicateIdentity), now: now)
         case .refused: transition(.failed(nil), now: now)
         case .estranged:
-            runtime?.expel(roster?.revoked ?? [], now: now)
+            runtime?.follow(roster, now: now)
         case .applied, .stateReplaced, .linkShaky:
             break  // The room is observed once the batch is through, and beacons follow the view.
         }
@@ -71,7 +74,7 @@ extension Engine {
         messaging.isPrimary = view.primary
         events.append(.view(summary))
         reviewPlayback(now: now)
-        runtime.expel(roster?.revoked ?? [], now: now)
+        runtime.follow(roster, now: now)
         guard runtime.isUsable else { return }
         guard lifecycle.isMember else { return transition(.usable, now: now) }
         // A node that has waited for a majority is in its first view only now.
@@ -115,9 +118,9 @@ extension Engine {
 
     // MARK: Feature levels
 
-    /// Acts on the level of the applied state, before anything that follows from it is sent or stored.
+    /// Acts on the level of the log, before anything that follows from it is sent or stored.
     ///
-    /// Returns `false` if this node is too old for that state, and is therefore out of the room.
+    /// Returns `false` if this node is too old for it, and is therefore out of the room.
     private mutating func adoptLevel(now: Instant) -> Bool {
         guard let level = runtime?.unadoptedLevel else { return true }
         guard level <= configuration.features.level else {

@@ -20,8 +20,8 @@ package struct EngineConfiguration: Sendable {
     package var dataPort: UInt16
     /// Unix time at the clock's origin, in seconds: what beacons tell the time by.
     package var unixOrigin: Int64 = 0
-    /// How fit this machine is to lead, 0 to 255: mains, wired, memory.
-    package var ability: UInt8 = 128
+    /// Whether a durable node offers itself as one of the room's servers.
+    package var isServer: Bool = false
     /// What the process keeps when it ends; the number of a durable one's store is ignored.
     package var kind: ProcessKind = .ephemeral
     /// Whether the secret of a room created here admits any key; for tests and experiments.

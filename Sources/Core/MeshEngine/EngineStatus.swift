@@ -27,6 +27,14 @@ package struct EngineStatus: Sendable {
     package var consensus: ConsensusStatistics?
 }
 
+/// The nodes that a side lacks in order to be the primary one.
+package struct MissingQuorum: Sendable {
+    /// Any ``count`` of the missing voters are enough; these are the ones that the node can name.
+    package let nodes: [NodeID]
+    package let count: Int
+    package let areServers: Bool
+}
+
 /// One pair in figures.
 package struct LinkStatus: Sendable {
     package var process: ProcessID
@@ -102,6 +110,36 @@ extension Engine {
 
     package var levelStatus: LevelStatus? {
         roster.flatMap { runtime?.levelStatus(roster: $0, links: links) }
+    }
+
+    /// The nodes that offer themselves as servers in the view, or have a server's vote while absent.
+    package var servers: Set<NodeID> {
+        guard let runtime else { return [] }
+        let present: [NodeID] = (view?.members ?? []).filter(\.isServer).map(\.process.nodeID)
+        let voting: [UInt64] =
+            runtime.consensus.required.last.flatMap { $0.hasServers ? $0.tags : nil } ?? []
+        return Set(present + nodes(voting: voting))
+    }
+
+    /// `nil` if this side is primary, or hears enough voters to become that.
+    package var missingQuorum: MissingQuorum? {
+        runtime?.consensus.quorumGap.map {
+            MissingQuorum(
+                nodes: nodes(voting: $0.voters),
+                count: $0.count,
+                areServers: $0.areServers
+            )
+        }
+    }
+
+    /// Returns the nodes behind these votes, as far as they are known.
+    private func nodes(voting voters: [UInt64]) -> [NodeID] {
+        let listed: [ProcessID] = room?.members.map(\.process) ?? []
+        let known: [NodeID] =
+            roster.map { $0.members.union($0.revoked).union($0.departed).sorted() } ?? []
+        return voters.compactMap { voter in
+            listed.first { $0.voter == voter }?.nodeID ?? known.first { $0.owns(voter) }
+        }
     }
 
     /// Whether the room follows the majority, and a node may be in another part of it that has that.

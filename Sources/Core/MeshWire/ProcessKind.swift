@@ -41,3 +41,10 @@ extension ProcessID {
         isDurable ? nodeID.words.0 ^ nodeID.words.3 ^ (incarnation & ~0xffff_ffff) : tag
     }
 }
+
+extension NodeID {
+    /// Returns whether a ``ProcessID/voter`` names one of this node's stores.
+    package func owns(_ voter: UInt64) -> Bool {
+        (voter ^ words.0 ^ words.3) & 0xff00_0000_ffff_ffff == 0xff << 56
+    }
+}

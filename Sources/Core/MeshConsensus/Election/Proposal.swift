@@ -157,8 +157,9 @@ struct Proposal: Sendable {
         let excess: Int = required.count - (ConsensusLimits.requiredConfigurations - 1)
         // The committed configuration comes first, and stays.
         if excess > 0 { required.removeSubrange(1...excess) }
+        let servers: ServerElection? = electServers(after: required.last, context)
         let isPrimary: Bool =
-            force != .fork
+            force != .fork && servers?.hasQuorum != false
             && (members.contains(where: \.process.isDurable)
                 || !required.contains(where: \.isDurable))
             && isMet(required, by: promises.tags, context)
@@ -170,12 +171,23 @@ struct Proposal: Sendable {
         let isOverruled: Bool =
             force == .primary || old?.primary == true && old?.forced == true
             || required.contains(where: \.isForced)
+        var ranked: [Member] = rankedMembers(joining: start)
+        var reservations: Reservations = .none
+        if isPrimary, let servers, servers.hasServers {
+            reservations.absentServers = servers.absent
+        }
+        if context.log.level >= .one {
+            let seniority: Seniority = Seniority(after: old)
+            ranked = seniority.ranked(ranked)
+            reservations.ranks = seniority.reserved(without: ranked, retired: context.retired)
+        }
         let view: View = View(
             epoch: epoch,
-            members: rankedMembers(joining: start),
+            members: ranked,
             departed: Array(Set(departed + replaced(context)).sorted().prefix(Limits.members * 2)),
             parents: Set(parents + [old?.epoch, branch?.branch.epoch].compactMap(\.self)).sorted(),
             required: required,
+            reservations: reservations,
             start: start,
             startHash: context.log.chain.headHash,
             primary: isPrimary,
@@ -192,6 +204,23 @@ struct Proposal: Sendable {
             if let merge = install.merge { context.log.append(merge) }
         }
         return install
+    }
+
+    /// Returns `nil` while a member may be too old to know of servers.
+    private func electServers(
+        after last: PrimaryConfiguration?,
+        _ context: Context
+    ) -> ServerElection? {
+        let former: [UInt64] = last?.hasServers == true ? last?.tags ?? [] : []
+        guard !former.isEmpty || context.log.level >= .one else { return nil }
+        let resigned: [ProcessID] = outside.filter { process in
+            promises[process.tag].map { $0.ability != Member.serverAbility } == true
+        }
+        return ServerElection(
+            members: rankedMembers(joining: .zero),
+            former: former,
+            retired: context.retired + resigned.map(\.voter)
+        )
     }
 
     private func rankedMembers(joining start: Position) -> [Member] {
@@ -240,6 +269,11 @@ struct Proposal: Sendable {
 }
 
 extension Proposal {
+    /// The same view under a server, whose leader is none and so consents.
+    init(takeoverOf view: View, _ context: Context) {
+        self.init(.handover, members: view.members, proof: [view.epoch], context)
+    }
+
     /// The view that follows `view` without its leader, which leaves.
     init(handoverOf view: View, by leader: ProcessID, _ context: Context) {
         let (rest, gone): ([Member], [ProcessID]) = (

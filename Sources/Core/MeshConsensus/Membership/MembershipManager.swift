@@ -41,6 +41,15 @@ struct MembershipManager: Sendable {
         !leaving.isEmpty || !expelled.isEmpty || joinAt.map { now >= $0 } ?? false
     }
 
+    /// Returns whether a primary view has to be replaced only because the room's servers have changed.
+    static func areServersOutdated(in view: View, _ context: Context) -> Bool {
+        guard !view.hasServers else {
+            return view.absentServers.contains(where: context.retired.contains)
+        }
+        // Servers outrank all others.
+        return view.primary && view.members[0].isServer && context.log.level >= .one
+    }
+
     /// Returns whether the rate limit allows a view change that no failure forces.
     func mayChangeView(now: Instant) -> Bool {
         recentViews.count { now - $0 < Timeout.period } < Self.viewsPerPeriod

@@ -4,7 +4,7 @@ import MeshWire
 struct Context: Sendable {
     let configuration: ConsensusConfiguration
     let me: ProcessID
-    let ability: UInt8
+    private(set) var ability: UInt8
     let signing: Signing?
     private(set) var now: Instant
     private(set) var role: Role = .joining
@@ -12,6 +12,8 @@ struct Context: Sendable {
     var isLeading: Bool = false
     /// Whether a ``Departure`` is under way.
     var isLeaving: Bool = false
+    /// The absent voters whose nodes have left for good or were removed.
+    var retired: [UInt64] = []
     var log: ReplicatedLog
     var peers: PeerTable
     var random: SeededGenerator
@@ -43,6 +45,9 @@ struct Context: Sendable {
     var isPrimary: Bool {
         log.isViewCommitted && view?.primary == true && role != .suspended && log.isMember
     }
+
+    /// Stops declaring this process a server, so that the view without it does not wait for it.
+    mutating func resignAsServer() { ability = min(ability, Member.serverAbility - 1) }
 
     mutating func advance(to time: Instant) { now = max(now, time) }
 

@@ -63,6 +63,9 @@ struct ReplicatedLog: Sendable {
     var isForcedBranch: Bool { view?.forced == true && view?.primary == false }
     var needsMajority: Bool { policy.isMajority && !isForcedBranch }
 
+    /// The highest feature level that the log shows; its view may be ahead of the applied state.
+    var level: FeatureLevel { max(replica.machine.level, view?.level ?? .base) }
+
     // Testing `displayed` first avoids copying a whole replica.
     var showsLostBranch: Bool { displayed != nil }
     var machine: any StateMachine { displayed?.machine ?? replica.machine }
@@ -83,11 +86,12 @@ struct ReplicatedLog: Sendable {
         guard view.primary else { return view.required }
         var own: PrimaryConfiguration = PrimaryConfiguration(
             epoch: view.epoch,
-            tags: view.voters,
+            tags: view.hasServers ? view.voters + view.absentServers : view.voters,
             isCommitted: isViewCommitted,
             isForced: view.forced
         )
         own.isDurable = view.isDurable
+        own.hasServers = view.hasServers
         return isViewCommitted ? [own] : (view.required + [own]).united()
     }
 

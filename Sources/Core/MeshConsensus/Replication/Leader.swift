@@ -113,7 +113,7 @@ struct Leader: Sendable {
             view.isVoter($0.process) ? $0.vote : nil
         }
         if view.isVoter(context.me) { votes.append(context.log.storedHead) }
-        let index: UInt64 = votes.sorted(by: >)[view.voters.count / 2]
+        let index: UInt64 = votes.sorted(by: >)[view.commitQuorum - 1]
         assert(index <= context.log.head)
         return index >= view.start.index ? index : nil
     }
@@ -210,7 +210,7 @@ struct Leader: Sendable {
     /// Returns whether the followers that satisfy a condition, and `me`, are a majority of the voters.
     private func hasMajority(me: ProcessID?, _ condition: (FollowerProgress) -> Bool) -> Bool {
         let count: Int = followers.values.count { view.isVoter($0.process) && condition($0) }
-        return (count + (me.map(view.isVoter) == true ? 1 : 0)) * 2 > view.voters.count
+        return count + (me.map(view.isVoter) == true ? 1 : 0) >= view.commitQuorum
     }
 
     // MARK: Receiving

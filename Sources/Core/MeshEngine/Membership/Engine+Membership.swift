@@ -136,7 +136,7 @@ extension Engine {
                 scheduleRecord(now: now)
                 discovery.hurry(now: now)
             case .flushMessages: messaging.prepareToLeave()
-            case .leaveView: runtime?.consensus.leave(now: now)
+            case .leaveView: runtime?.leave(isFinal: keeper?.hasResigned == true, now: now)
             case .closeRoom: closeRoom(now: now)
             }
         }
@@ -208,7 +208,7 @@ extension Engine {
         case .dismissal:
             guard let runtime else { return }
             lifecycle.noteDismissal(by: peer)
-            runtime.consensus.leave(now: now)
+            runtime.leave(isFinal: true, now: now)
         case .update(let update):
             search?.holdRoster(bytes)
             let isFirst: Bool = roster == nil
@@ -266,11 +266,12 @@ extension Engine {
                 RosterExchange.send(message, to: links.nodes, endpoint: &endpoint, now: now)
             case .startDiscovery(let secret): discovery.setRoom(secret, now: now)
             case .lockSecrets(let keys): lockSecrets(keys)
-            case .storeSoon: scheduleRecord(now: now)
+            case .didChange:
+                runtime?.follow(roster, now: now)
+                scheduleRecord(now: now)
             case .store: recordAddresses()
-            case .expel(let revoked):
+            case .forget(let revoked):
                 for node in revoked.sorted() { contacts.forget(node) }
-                runtime?.expel(revoked, now: now)
                 // A node that crashes before it has left resumes the room, and must know of the removal.
                 if lifecycle.isLeaving { storeRecord() }
             case .exit: exitRoom(.evicted, now: now)

@@ -19,10 +19,11 @@ struct RosterKeeper {
         /// Seal and open beacons with this secret.
         case startDiscovery(RoomSecret)
         case lockSecrets([Secret])
-        case storeSoon
+        /// Apply the roster to the view, and store it soon.
+        case didChange
         case store
-        /// Stop dialing these keys, and drop them from the view.
-        case expel(Set<NodeID>)
+        /// Stop dialing these removed keys.
+        case forget(Set<NodeID>)
         /// This node was removed.
         case exit
     }
@@ -299,7 +300,7 @@ struct RosterKeeper {
         for node in next.departed.subtracting(former?.departed ?? []).sorted() {
             endpoint.confirmGuest(node, now: now)
         }
-        var actions: [Action] = [.storeSoon]
+        var actions: [Action] = [.didChange]
         if former == nil { actions.append(.startDiscovery(next.firstSecret)) }
         guard
             next.secret.generation != former?.secret.generation
@@ -323,7 +324,7 @@ struct RosterKeeper {
         for node in next.revoked.sorted() {
             endpoint.close(node, reason: .evicted, now: now)
         }
-        return audits + [.broadcast(.update(next.whole)), .expel(next.revoked), .store]
+        return audits + [.broadcast(.update(next.whole)), .forget(next.revoked), .store]
     }
 
     /// Tells the endpoint which keys may connect, and what to answer those that are out of the room.

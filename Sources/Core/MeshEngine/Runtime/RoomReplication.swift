@@ -26,7 +26,7 @@ extension Consensus where Machine == RoomState {
             configuration: settings,
             process: process,
             // A node with a disk outranks the others, whose views could not outlast them.
-            ability: process.isDurable ? max(192, configuration.ability) : configuration.ability,
+            ability: !process.isDurable ? 128 : configuration.isServer ? Member.serverAbility : 192,
             machine: .empty(configuration.retention, features: configuration.features),
             digest: { Hash.digest(.entry, $0) },
             verify: { command in

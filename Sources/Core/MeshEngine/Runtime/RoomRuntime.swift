@@ -127,17 +127,26 @@ final class RoomRuntime {
 
     /// Returns whether the other voters are too few to form a view without a node's consent.
     func needsVote(of node: NodeID) -> Bool {
-        guard let view = consensus.view, view.voters.count <= 2 else { return false }
+        guard let view = consensus.view, view.voters.count == view.commitQuorum else {
+            return false
+        }
         return view.members.contains { $0.process.nodeID == node && view.isVoter($0.process) }
     }
 
-    /// As leader, ends the participation of removed members without a grace period.
-    func expel(_ revoked: Set<NodeID>, now: Instant) {
-        guard !revoked.isEmpty else { return }
+    /// Drops from the view the keys that were removed, and what it reserves for those that are out.
+    func follow(_ roster: Roster?, now: Instant) {
+        guard let roster, !roster.revoked.isEmpty || !roster.departed.isEmpty else { return }
+        consensus.retire(roster.revoked.union(roster.departed), now: now)
         let listed: [ProcessID] = consensus.view?.members.map(\.process) ?? []
-        for member in listed + consensus.estranged where revoked.contains(member.nodeID) {
+        for member in listed + consensus.estranged where roster.revoked.contains(member.nodeID) {
             consensus.expel(member, now: now)
         }
+    }
+
+    /// Leaves the view; a server that `isFinal` gives up its vote.
+    func leave(isFinal: Bool, now: Instant) {
+        if isFinal { consensus.resignAsServer() }
+        consensus.leave(now: now)
     }
 
     // MARK: The state
@@ -239,10 +248,13 @@ final class RoomRuntime {
     /// The level of ``state``.
     var level: FeatureLevel { observer.seen.level }
 
-    /// The level of the applied state, if it exceeds the one that this node demands of its peers.
+    /// The level that this node demands of its peers.
+    var requiredLevel: FeatureLevel { levels.required }
+
+    /// The level of the log, if it exceeds the required one.
     var unadoptedLevel: FeatureLevel? {
-        let applied: FeatureLevel = consensus.machine.level
-        return applied > levels.required ? applied : nil
+        let logged: FeatureLevel = consensus.level
+        return logged > levels.required ? logged : nil
     }
 
     func adopt(_ level: FeatureLevel) { levels.require(level) }

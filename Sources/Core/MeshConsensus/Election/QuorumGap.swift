@@ -1,0 +1,31 @@
+import MeshWire
+
+/// The voters that a side lacks in order to be the primary one.
+package struct QuorumGap: Hashable, Sendable {
+    /// Any ``count`` of these are enough.
+    package let voters: [UInt64]
+    package let count: Int
+    package let areServers: Bool
+
+    /// Returns `nil` if the processes that are heard are a quorum of every required configuration.
+    init?(_ context: Context) {
+        let tags: [UInt64] = [context.me.tag] + Quorum.heard(context)
+        let stale: [UInt64] = Quorum.stale(context)
+        let unmet: PrimaryConfiguration? = context.log.required.first {
+            !Quorum.isMet([$0], by: tags, stale: stale, or: [], context)
+        }
+        guard let unmet else { return nil }
+        let heard: [UInt64] = Quorum.votes(of: tags, context)
+        let trusted: [UInt64] = Quorum.votes(of: tags.filter { !stale.contains($0) }, context)
+        let missing: [UInt64] = unmet.tags.filter { !heard.contains($0) }
+        // The first in rank weighs most, so no other choice needs fewer.
+        let count: Int =
+            missing.indices.map { $0 + 1 }.first {
+                unmet.isOutweighed(by: trusted + missing.prefix($0))
+            } ?? missing.count
+        let isAnyEnough: Bool = unmet.isOutweighed(by: trusted + missing.suffix(count))
+        voters = isAnyEnough ? missing : Array(missing.prefix(count))
+        self.count = count
+        areServers = unmet.hasServers
+    }
+}
