@@ -3,7 +3,8 @@ import MeshWire
 /// Chooses the path on which packets go to one peer (RFC 9000, sections 8 and 9).
 ///
 /// Packets are accepted from any address, and each side chooses for itself. Data moves to a path only
-/// after a challenge has been answered on it, and only if the current path is stalled or ranks lower.
+/// after a challenge has been answered on it, and only if the current path is stalled, ranks lower, or
+/// has lost a ``PathRace``.
 struct PathManager {
     /// A path to send a challenge on.
     struct Probe {
@@ -31,12 +32,13 @@ struct PathManager {
     /// The paths on which the peer or its beacons were heard, oldest first.
     private var learned: [Probe] = []
     /// The unanswered challenge of each path.
-    private var challenges: [(path: NetworkPath, token: [UInt8])] = []
+    private var challenges: [(path: NetworkPath, token: [UInt8], sentAt: Instant)] = []
     private var validatedAt: Instant
     /// When one end lost its address on the current path.
     private var brokenAt: Instant?
     private var search: (start: Instant, rounds: Int, next: Instant)?
     private var nextUpgrade: Instant?
+    private var race: PathRace?
 
     init(_ path: NetworkPath, now: Instant) { (current, validatedAt) = (path, now) }
 
@@ -59,6 +61,7 @@ struct PathManager {
         let usable: [SocketAddress] = addresses.compactMap { $0.interpreted(from: current.remote) }
         if advertised.contains(current.remote), !usable.contains(current.remote) { brokenAt = now }
         (advertised, advertisement) = (usable, sequence)
+        startRace(now: now)
         hurry(now: now)
     }
 
@@ -67,13 +70,15 @@ struct PathManager {
         learned.removeAll { $0.path.local.map(lost.contains) == true }
         if current.local.map(lost.contains) == true { brokenAt = now }
         search?.rounds = 0
+        startRace(now: now)
         hurry(now: now)
     }
 
     /// When ``takeProbes(_:relays:now:)`` has work; `mutating` only so that it is not copied.
     mutating func deadline(_ health: Health) -> Instant? {
         let stall: Instant? = stallTime(health)
-        return earliest(stall == search?.start ? search?.next : stall, nextUpgrade)
+        let upgrade: Instant? = earliest(nextUpgrade, race?.nextRound)
+        return earliest(stall == search?.start ? search?.next : stall, upgrade)
     }
 
     /// Returns the paths to challenge now, best first: all while stalled, and otherwise the better ones.
@@ -83,6 +88,11 @@ struct PathManager {
             probes = candidates.filter { $0.path.remote.kind < current.remote.kind }
             let interval: Duration = .seconds(current.remote.kind == .relayed ? 1 : 5)
             nextUpgrade = probes.isEmpty ? nil : now + interval
+        }
+        if race?.nextRound ?? .distantFuture <= now {
+            let entrants: [SocketAddress] = race?.beginRound(now: now) ?? []
+            if entrants.isEmpty { race = nil } else { probes.append(Probe(path: current)) }
+            probes += entrants.map { Probe(path: NetworkPath($0)) }
         }
         guard let stall = stallTime(health), stall <= now else { return probes }
         if search?.start != stall { search = (stall, 0, now) }
@@ -103,24 +113,39 @@ struct PathManager {
     }
 
     /// Returns the path's unanswered challenge, or else records a new one.
-    mutating func challenge(for path: NetworkPath, new token: () -> [UInt8]) -> [UInt8] {
+    mutating func challenge(
+        for path: NetworkPath,
+        now: Instant,
+        new token: () -> [UInt8]
+    ) -> [UInt8] {
         if let known = challenges.first(where: { $0.path == path }) { return known.token }
         if challenges.count >= 2 * Limits.members { challenges.removeFirst() }
-        challenges.append((path, token()))
+        challenges.append((path, token(), now))
         return challenges[challenges.count - 1].token
     }
 
     /// Returns whether a response answers the challenge that went to the address it came from.
-    mutating func takeChallenge(_ token: [UInt8], answeredOn path: NetworkPath) -> Bool {
-        let count: Int = challenges.count
-        challenges.removeAll { $0.token == token && $0.path.remote == path.remote }
-        return challenges.count < count
+    mutating func takeChallenge(
+        _ token: [UInt8],
+        answeredOn path: NetworkPath,
+        now: Instant
+    ) -> Bool {
+        let index: Int? = challenges.firstIndex {
+            $0.token == token && $0.path.remote == path.remote
+        }
+        guard let index else { return false }
+        // A repeated challenge counts from its first copy, so no path can seem faster than it is.
+        let sentAt: Instant = challenges.remove(at: index).sentAt
+        race?.record(now - sentAt, to: path.remote)
+        return true
     }
 
     /// Takes a path that has just carried a round trip, and returns whether it replaces the current one.
     mutating func validated(_ path: NetworkPath, _ health: Health, now: Instant) -> Bool {
         let isStalled: Bool = stallTime(health).map { $0 <= now } ?? false
-        guard path == current || isStalled || path.remote.kind < current.remote.kind else {
+        let isBetter: Bool =
+            path.remote.kind < current.remote.kind || race?.isWon(by: path.remote) == true
+        guard path == current || isStalled || isBetter else {
             remember(Probe(path: path))
             return false
         }
@@ -128,7 +153,12 @@ struct PathManager {
         guard path != current else { return false }
         remember(Probe(path: NetworkPath(current.remote)))
         (current, challenges, nextUpgrade) = (path, [], now + .seconds(1))
+        startRace(now: now)
         return true
+    }
+
+    private mutating func startRace(now: Instant) {
+        race = PathRace(from: current.remote, among: advertised, now: now)
     }
 
     private var candidates: [Probe] {

@@ -58,7 +58,7 @@ final class PathRouter {
                 !probe.isLimited
                     || context.amplification.spend(Self.probeBytes, on: probe.path.remote)
             else { continue }
-            let token: [UInt8] = peer.paths.challenge(for: probe.path) {
+            let token: [UInt8] = peer.paths.challenge(for: probe.path, now: now) {
                 (context.secrets.identifier() as ClientNonce).bytes
             }
             peer.send([.pathChallenge(token)], on: probe.path, now: now)
@@ -82,7 +82,7 @@ final class PathRouter {
             else { return }
             peer.send([.pathResponse(token)], on: path, now: now)
         case .pathResponse(let token):
-            if peer.paths.takeChallenge(token, answeredOn: path) {
+            if peer.paths.takeChallenge(token, answeredOn: path, now: now) {
                 validated(path, of: peer, now: now)
             }
         case .addresses(let sequence, let addresses):
