@@ -190,6 +190,8 @@ struct Timeout: Sendable {
     // MARK: Storage
 
     static let writeRetry: Duration = .milliseconds(250)
+    /// How long a new commit index waits for another write to carry it to the disk.
+    static let commitWrite: Duration = .milliseconds(500)
     /// A write below the first is fast; peers are told of one between the other two.
     static let fastWrite: Duration = .milliseconds(2)
     static let slowWrite: Duration = .milliseconds(32)

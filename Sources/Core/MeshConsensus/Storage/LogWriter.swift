@@ -26,6 +26,9 @@ struct LogWriter: Sendable {
     /// Whether the last write took less time than a leader waits before it resends entries.
     private(set) var isFast: Bool = false
     private var synced: Mark = Mark()
+    /// The commit index of the last write, and when a higher one is written if nothing else is.
+    private var writtenCommit: UInt64 = 0
+    private var commitDue: Instant?
     private var inFlight: (id: UInt64, mark: Mark, start: Instant)?
     /// The index of the stored snapshot, and the chain's hashes from there on; empty if unknown.
     private var base: UInt64 = 0
@@ -42,6 +45,7 @@ struct LogWriter: Sendable {
     init(_ state: RecoveredState) {
         let promised: Epoch = state.header.promised
         synced = Mark(head: state.log.head, headHash: state.log.headHash, promised: promised)
+        writtenCommit = state.header.commit
         base = state.log.base.index
         hashes = [state.log.baseHash] + state.log.entries.map(\.hash)
         snapshots = state.header.snapshots
@@ -92,7 +96,14 @@ struct LogWriter: Sendable {
             pendingBranch: header.pendingBranch?.head,
             isStale: header.isStale
         )
-        guard inFlight == nil, retryAt.map({ $0 <= now }) ?? (mark != synced) else { return nil }
+        // Safety needs no commit index on disk, but a node that restarts alone shows only what it covers.
+        if header.commit != writtenCommit, commitDue == nil {
+            commitDue = now + Timeout.commitWrite
+        }
+        let isDue: Bool = mark != synced || commitDue ?? .distantFuture <= now
+        guard inFlight == nil, retryAt.map({ $0 <= now }) ?? isDue else { return nil }
+        writtenCommit = header.commit
+        commitDue = nil
         if storedHead(of: log) == 0 { (synced.head, synced.headHash) = (0, .zero) }
         while let last = hashes.last, !log.holds(base + UInt64(hashes.count - 1), last) {
             hashes.removeLast()
@@ -119,9 +130,9 @@ struct LogWriter: Sendable {
         return write
     }
 
-    /// When the write in flight counts as hung, or a failed one is repeated.
+    /// When the write in flight counts as hung, or the next one is due without a change of the log.
     var deadline: Instant? {
-        guard let start = inFlight?.start else { return retryAt }
+        guard let start = inFlight?.start else { return retryAt ?? commitDue }
         return isHung ? nil : start + Timeout.hungWrite
     }
 
