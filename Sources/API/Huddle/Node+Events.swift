@@ -195,11 +195,14 @@ extension Node {
                 reason == .expired || reason == .unobserved
             {
                 stay.hasJoinedSharedSession = false
-                joinSharedSession()
             }
-        case .participantJoined(let id, _), .participantAway(let id, _),
+            // Another's place may be the one that this node was refused.
+            if id == .shared { joinSharedSession() }
+        case .participantJoined(let id, _), .leadChanged(let id, _, _, _):
+            registry[id].apply(event, on: self)
+            widenIfStanding(id)
+        case .participantAway(let id, _),
             .participantBack(let id, _), .participantReturned(let id, _),
-            .leadChanged(let id, _, _, _),
             .valueChanged(let id, _, _, _), .logAppended(let id, _), .logRolledBack(let id, _),
             .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
             .optionsChanged(let id, _), .logReplaced(let id):

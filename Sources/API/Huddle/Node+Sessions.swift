@@ -40,7 +40,7 @@ extension Node {
 
     func standingSession(
         _ name: String,
-        options: SessionOptions = SessionOptions(),
+        options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members)),
         in membership: MembershipID
     ) async throws(HuddleError) -> Session {
         guard (1...SessionID.nameLimit).contains(name.utf8.count) else {
@@ -124,6 +124,21 @@ extension Node {
             throw HuddleError(.noSession, "the session has ended")
         }
         return participant
+    }
+
+    /// Gives every member a place in a standing session that version 1.0 has started with 33.
+    ///
+    /// Only the session's lead may do that. A program may have chosen the number for its own
+    /// session, so only a daemon changes those.
+    func widenIfStanding(_ id: SessionID) {
+        guard id == .shared || configuration.servesClients,
+            let session = driver.engine.room?.session(id), session.options == SessionOptions(),
+            let own = session.participant(of: driver.engine.process), own.id == session.steward
+        else { return }
+        let name: String = String(session.activity.identifier.trimmingPrefix("huddle."))
+        guard id == SessionID(standing: name) else { return }
+        let options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members))
+        handle(.submit(takeRequest(), .setOptions(options), session: id, level: .majority))
     }
 
     func leaveSession(_ key: SessionKey) async throws(HuddleError) {

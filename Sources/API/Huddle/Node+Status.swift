@@ -48,6 +48,9 @@ extension Node {
         return member.isPresent && (isLocal || isCurrent || driver.engine.isInReach(node))
     }
 
+    /// The number of processes in the view.
+    var viewSize: Int { stay.view?.members.count ?? 0 }
+
     /// The participants of all sessions, with their nodes' keys.
     package var participantKeys: [(id: ParticipantID, key: NodeID)] {
         (driver.engine.room?.sessions ?? []).flatMap(\.participants).map {

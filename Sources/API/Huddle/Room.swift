@@ -126,7 +126,7 @@ public struct Room: Sendable {
     /// The session of this name that a room has once: joined here, and started if it is not there.
     ///
     /// Its identifier is made of its name, so two nodes that start it at once start the same one.
-    /// `name` has 1 to 248 bytes of UTF-8.
+    /// `name` has 1 to 248 bytes of UTF-8. The session has a place for each of the room's 64 members.
     public func standingSession(_ name: String) async throws(HuddleError) -> Session {
         try await node.standingSession(name, in: membership)
     }

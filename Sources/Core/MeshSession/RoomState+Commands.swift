@@ -269,7 +269,9 @@ extension RoomState {
         guard !session.bans.contains(owner(of: member.process)) else { throw .banned }
         guard !session.options.isLocked else { throw .locked }
         let capacity = min(Int(session.options.capacity), Limits.participants)
-        guard session.participants.count < capacity else {
+        let isFull: Bool = session.participants.count >= capacity
+        let displaced: ParticipantID? = isFull ? longestAway(in: session) : nil
+        guard !isFull || displaced != nil else {
             throw .full(.participants, limit: capacity)
         }
         let number = session.nextNumber
@@ -288,12 +290,29 @@ extension RoomState {
         )
         guard session.participant(participant.id) == nil, !session.kicked.contains(participant.id)
         else { throw .invalid }
+        if let displaced { remove(displaced, fromSessionAt: index, .expired) }
         sessions[index].nextNumber = next
         sessions[index].participants.append(participant)
         events.append(.participantJoined(session.id, participant))
         if participant.process == session.initiator { seat(participant, sessionAt: index) }
         assignLead(sessionAt: index, .first)
         return .joined(participant.id, number: number)
+    }
+
+    /// Returns the participant whose grace period ends early, so that a present member can take its place.
+    ///
+    /// A session that is meant for the whole room would otherwise fill up with crashed processes.
+    private func longestAway(in session: RoomSession) -> ParticipantID? {
+        guard level >= .one, session.participants.count == Limits.participants,
+            Int(session.options.capacity) == Limits.participants
+        else { return nil }
+        // The session might end with its initiator.
+        let away: [Participant] = session.participants.filter {
+            !$0.isPresent && $0.process != session.initiator
+        }
+        return away.min { left, right in
+            member(left.process)?.changedAt ?? .zero < member(right.process)?.changedAt ?? .zero
+        }?.id
     }
 
     private mutating func expire(

@@ -126,7 +126,12 @@ private struct Audience: Sendable {
         let gone: [NodeID] = publication.formerMembers.filter { id in
             !node.members.contains { $0.node == id }
         }
-        let absent: [NodeID] = chosen == nil ? node.absentMembers + gone : []
+        // Every member belongs in the shared session, so one that is not there yet is named too.
+        let isIncomplete: Bool =
+            session.id == .shared && all.count(where: \.isPresent) < node.viewSize
+        let late: [NodeID] =
+            isIncomplete ? node.members.filter { $0.isPresent && !$0.isLocal }.map(\.node) : []
+        let absent: [NodeID] = chosen == nil ? node.absentMembers + gone + late : []
         outsiders = Set(chosen ?? absent).sorted().filter { id in !others.contains { $0.node == id }
         }
         .map { id in

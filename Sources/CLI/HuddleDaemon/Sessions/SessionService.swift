@@ -34,7 +34,7 @@ struct SessionService: Sendable {
     }
 
     func start(_ activity: String) async throws -> JoinedSession {
-        await JoinedSession(try node.requireRoom().start(activity))
+        await JoinedSession(try node.requireRoom().start(activity, capacity: Limits.members))
     }
 
     /// Joins a session for good; `starting` starts the standing session of that name if none is found.
