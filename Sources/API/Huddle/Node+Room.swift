@@ -1,6 +1,6 @@
 import MeshConsensus
 import MeshCrypto
-import MeshEngine
+package import MeshEngine
 import MeshNet
 import MeshSession
 import MeshTransport
@@ -22,12 +22,15 @@ extension Node {
         let listed = (driver.engine.room?.members ?? []).filter {
             !revoked.contains($0.process.nodeID)
         }
+        // Only a daemon declines to host.
+        let shared: RoomSession? = driver.engine.room?.session(.shared)
         let members = listed.map { member in
             let node: NodeID = member.process.nodeID
             // A recovered state still lists the processes from before the restart.
             let isLocal: Bool =
                 driver.engine.isRecovering ? node == id : member.process == driver.engine.process
             let isPresent: Bool = countsAsPresent(member, isLocal: isLocal)
+            let isTemporary: Bool = member.process.kind == .temporary
             return Member(
                 node: node,
                 name: shown(member.process).profile.name,
@@ -35,7 +38,9 @@ extension Node {
                 isLeader: member.process == leader && isPresent,
                 isLocal: isLocal,
                 owner: driver.engine.roster?.owners[node],
-                hasTemporaryKey: member.process.kind == .temporary
+                isTemporary: isTemporary,
+                isProgram: isTemporary
+                    && shared?.participant(of: member.process)?.declinesHosting != true
             )
         }
         return members.sorted { ($0.name, $0.node) < ($1.name, $1.node) }
@@ -134,7 +139,7 @@ extension Node {
     package func invite(
         uses: Int,
         lifetime: Duration?,
-        isForProgram: Bool = false
+        for guests: GuestKind = .member
     ) async throws(HuddleError) -> Invite {
         guard Invite.useLimits.contains(uses), lifetime.map(Invite.lifetimeLimits.contains) != false
         else {
@@ -144,7 +149,7 @@ extension Node {
             )
         }
         let event: Event? = await perform(cancellation: .ignored) {
-            .openInvite($0, uses: uses, lifetime: lifetime, isForProgram: isForProgram)
+            .openInvite($0, uses: uses, lifetime: lifetime, guests: guests)
         }
         switch event {
         case .inviteOpened(_, let invite)?: return describe(invite)

@@ -102,6 +102,8 @@ public struct Member: Hashable, Sendable {
     public let isLocal: Bool
     /// For a program, the node that let it in; removing that node removes the program too.
     public let owner: NodeID?
-    /// Whether its key ends with its process.
-    package let hasTemporaryKey: Bool
+    /// Whether its membership ends with its process.
+    package let isTemporary: Bool
+    /// Whether it is temporary and runs no daemon, and so takes no files for itself.
+    package let isProgram: Bool
 }

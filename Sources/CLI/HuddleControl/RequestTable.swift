@@ -118,7 +118,8 @@ package enum RequestTable {
             .openInvite(
                 uses: fields.number("uses"),
                 seconds: fields.number("seconds"),
-                isForProgram: fields.flag("isForProgram")
+                isForProgram: fields.flag("isForProgram"),
+                temporary: fields.flag("temporary")
             )
         case .listInvites: .listInvites
         case .closeInvites: .closeInvites(slot: fields.number("slot"))

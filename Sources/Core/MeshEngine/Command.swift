@@ -24,7 +24,12 @@ package enum Command: Sendable {
     /// Ask the programs that this node has admitted to leave the room.
     case dismissPrograms
     /// Open an invitation for `uses` guests. Answered by `inviteOpened` or `inviteRefused`.
-    case openInvite(RequestID, uses: Int = 1, lifetime: Duration? = nil, isForProgram: Bool = false)
+    case openInvite(
+        RequestID,
+        uses: Int = 1,
+        lifetime: Duration? = nil,
+        guests: GuestKind = .member
+    )
     /// Close the invitation in `slot`, or else all.
     case closeInvites(slot: UInt8? = nil)
     /// Look for members of the room at these addresses.
@@ -63,6 +68,15 @@ package enum Command: Sendable {
     indirect case portUnreachable(SocketAddress, quote: [UInt8])
 }
 
+/// What an invitation makes of its guests.
+package enum GuestKind: Sendable {
+    case member
+    /// A member only for as long as its process runs.
+    case temporary
+    /// A program that belongs to the inviter, and is removed with it.
+    case program
+}
+
 /// Where somebody who invites can be found.
 package enum JoinTarget: Sendable {
     /// A short code, spoken; `near` is an address to try besides what discovery finds.
@@ -85,6 +99,8 @@ package struct RoomRecord: Sendable {
     package var roster: Roster?
     /// The feature level that a process must support to resume the room.
     package var level: FeatureLevel = .base
+    /// Whether the membership ends with the process, so that the record must not reach a disk.
+    package var isTemporary: Bool = false
 
     package init(
         secret: RoomSecret,

@@ -172,6 +172,11 @@ extension Engine {
         if !changes.isEmpty {
             publish(changes, of: runtime.state, now: now)
             runtime.follow(changes, now: now)
+            // Dialing every container that has ever crashed would delay the dials that matter.
+            for case .memberLeft(let member) in changes
+            where member.kind == .temporary && links[member.nodeID] == nil {
+                contacts.forget(member.nodeID)
+            }
             reviewPlayback(now: now)
         }
         // This comes last, so that the messages which waited for the changes follow them.

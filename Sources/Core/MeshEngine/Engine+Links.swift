@@ -79,7 +79,11 @@ extension Engine {
         runtime?.consensus.reachable(peer, now: now)
         let isGuest: Bool = connection.mode != .member
         keeper?.didConnect(connection.peer, isGuest: isGuest, endpoint: &endpoint, now: now)
-        if lifecycle.isResuming || isRecovering { runtime?.consensus.join(via: peer, now: now) }
+        if isRecovering {
+            runtime?.consensus.join(via: peer, now: now)
+        } else {
+            transition(.connected(peer), now: now)
+        }
         scheduleRecord(now: now)
         events.append(.peer(connection.peer, .connected(connection.address)))
     }

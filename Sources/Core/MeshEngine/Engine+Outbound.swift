@@ -31,10 +31,10 @@ extension Engine {
                 perform(keeper?.resign(endpoint: &endpoint, now: now), now: now)
             }
             transition(.leave(request), now: now)
-        case .openInvite(let request, let uses, let lifetime, let isForProgram):
+        case .openInvite(let request, let uses, let lifetime, let guests):
             guard let slot = openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
             else { return }
-            keeper?.noteInvitation(slot: slot, isForProgram: isForProgram)
+            keeper?.noteInvitation(slot: slot, for: guests)
         case .closeInvites(let slot):
             endpoint.closeInvites(slot: slot, now: now)
         case .dial(let addresses):

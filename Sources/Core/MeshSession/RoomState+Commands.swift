@@ -296,6 +296,7 @@ extension RoomState {
         events.append(.participantJoined(session.id, participant))
         if participant.process == session.initiator { seat(participant, sessionAt: index) }
         assignLead(sessionAt: index, .first)
+        if displaced != nil { forgetExpiredGuests() }
         return .joined(participant.id, number: number)
     }
 
@@ -329,6 +330,7 @@ extension RoomState {
         }
         guard !participant.isPresent else { throw .notExpired }
         remove(id, fromSessionAt: index, .expired)
+        forgetExpiredGuests()
     }
 
     private mutating func remove(

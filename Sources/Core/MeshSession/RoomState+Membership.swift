@@ -36,6 +36,7 @@ extension RoomState {
             setPresence(of: process, false)
         }
         forgetLongestAbsent()
+        forgetExpiredGuests()
         for index in sessions.indices { assignLead(sessionAt: index, .first) }
     }
 
@@ -84,6 +85,18 @@ extension RoomState {
         }
         members.remove(at: member)
         events.append(.memberLeft(process))
+    }
+
+    /// Forgets the temporary members that are away and have no place in a session any more.
+    ///
+    /// Their processes have probably ended, and nothing can take their place. One that does return is a
+    /// new member.
+    mutating func forgetExpiredGuests() {
+        guard level >= .one else { return }
+        for member in members where !member.isPresent && member.process.kind == .temporary {
+            let isListed: Bool = sessions.contains { $0.participant(of: member.process) != nil }
+            if !isListed { forget(member.process) }
+        }
     }
 
     /// Keeps the table of members bounded: processes that never come back go, oldest first.

@@ -1,11 +1,11 @@
 /// What a process keeps when it ends, encoded in its incarnation so that every peer knows it.
 ///
 /// The top byte is FF for a durable process, followed by 24 bits that name its store. It is FE for
-/// a process with a temporary key. All other bits are random.
+/// a temporary member. All other bits are random.
 package enum ProcessKind: Hashable, Sendable {
     /// Keeps its key, but not the room's state.
     case ephemeral
-    /// Keeps nothing, not even its key.
+    /// Keeps nothing of the room, and cannot return to it; a program does not even keep its key.
     case temporary
     /// Keeps its promises and its log in the store with this 24-bit number.
     case durable(store: UInt32)

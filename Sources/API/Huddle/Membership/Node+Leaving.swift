@@ -91,7 +91,8 @@ extension Node {
             throw abandoned
         }
         storage.record = nil
-        guard let stored, let room else { return nil }
+        // Any files of a temporary member's room are from an earlier membership.
+        guard let stored, let room, !stored.record.isTemporary else { return nil }
         let isConfirmed: Bool = !driver.engine.exitCause.isUnconfirmed
         let isSoleCopy: Bool =
             isShared && StoredRoom.holdsSoleCopy(in: view, isConfirmed: isConfirmed)

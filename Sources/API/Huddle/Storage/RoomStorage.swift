@@ -97,6 +97,7 @@ final class RoomStorage {
     func save(_ room: StoredRoom, name: String) {
         record = room.record
         rejection = room.standing == .removed ? .removed : nil
+        guard !room.record.isTemporary else { return }
         let stored: MeshStore.RoomRecord = encode(room, name: name)
         if let saved,
             (saved.name, saved.addresses, saved.state) == (name, stored.addresses, stored.state)

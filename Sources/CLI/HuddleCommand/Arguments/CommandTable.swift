@@ -178,6 +178,7 @@ let commandTable: [CommandSpecification] = [
         options: [
             .value("--uses", "N", "the number of guests, up to 1000 (default: 1)"),
             .value("--expires", "TIME", "how long it lasts, up to 30d (default: 10min)"),
+            .flag("--temporary", "its guests are members only while they run, as containers are"),
             .flag("--link", "print only the link"),
             .flag("--code", "print only the code"),
             .flag("--wait", "wait until all guests have joined"),

@@ -29,7 +29,8 @@ enum InviteCommand {
         }
         let waits = invocation.has("--wait")
         if waits { try client.ask(.subscribe(topic: "invites")) }
-        let reply = try client.ask(.openInvite(uses: uses, seconds: seconds))
+        let temporary: Bool? = invocation.has("--temporary") ? true : nil
+        let reply = try client.ask(.openInvite(uses: uses, seconds: seconds, temporary: temporary))
         let answer: InviteInfo = try reply.decode()
         if invocation.wantsJSON {
             Terminal.print(reply.json)
@@ -50,7 +51,7 @@ enum InviteCommand {
     private static func checkOptions(_ invocation: Invocation) throws(Failure) {
         let exclusive: [[String]] =
             [["--code", "--link"], ["--list", "--close", "--revoke", "--uses"]]
-            + [["--list", "--close", "--revoke", "--expires"]]
+            + ["--expires", "--temporary"].map { ["--list", "--close", "--revoke", $0] }
         guard
             let given = exclusive.map({ $0.filter(invocation.has) }).first(where: { $0.count > 1 })
         else { return }

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleMedia
 import HuddleWeb
+import MeshEngine
 import MeshNet
 import MeshPlayback
 import MeshTimeline
@@ -65,7 +66,7 @@ extension Watcher {
             let invite: Invite = try await node.invite(
                 uses: 1,
                 lifetime: .seconds(60),
-                isForProgram: true
+                for: .program
             )
             return (invite.link, node.configuration.interfaces)
         }

@@ -3,6 +3,7 @@ import HuddleMeasurement
 import MeshCrypto
 import MeshNet
 import MeshStore
+import MeshEngine
 import MeshWire
 
 /// Passes one client's requests to the services, and owns what the client has opened there.
@@ -119,11 +120,11 @@ actor RequestRouter: LoopActor {
         case .closeRoom: try await node.requireRoom().node.closeRoster()
         case .verifyKey(let fingerprint): return try await services.names.verify(fingerprint)
 
-        case .openInvite(let uses, let seconds, let isForProgram):
+        case .openInvite(let uses, let seconds, let isForProgram, let isTemporary):
             return try await services.invites.open(
                 uses: uses ?? 1,
                 lifetime: .seconds(seconds ?? 600),
-                isForProgram: isForProgram == true
+                for: isForProgram == true ? .program : isTemporary == true ? .temporary : .member
             )
         case .listInvites: return await services.invites.list()
         case .closeInvites(let slot): await node.closeInvites(slot: slot)

@@ -137,7 +137,7 @@ actor FileService: LoopActor {
 
     /// The other members that are present, without programs, which fetch files only for others.
     private func presentMembers() async -> [NodeID] {
-        await node.members.filter { $0.isPresent && !$0.hasTemporaryKey && $0.node != node.id }.map(
+        await node.members.filter { $0.isPresent && !$0.isProgram && $0.node != node.id }.map(
             \.node
         )
     }

@@ -12,7 +12,7 @@ struct RecipientList: Sendable {
     private let connected: [NodeID]?
 
     init(in session: Session?, of node: Node, directory: MemberDirectory) async {
-        let programs: [NodeID] = directory.entries.filter(\.hasTemporaryKey).map(\.key)
+        let programs: [NodeID] = directory.entries.filter(\.isProgram).map(\.key)
         self.directory = directory
         participants =
             await session?.participants.map(\.node).filter { !programs.contains($0) } ?? []

@@ -11,7 +11,8 @@ struct MemberDirectory: Sendable {
         /// Whether its node is stopped, so that only the roster lists it.
         var isOffline: Bool = false
         var isLocal: Bool = false
-        var hasTemporaryKey: Bool = false
+        var isTemporary: Bool = false
+        var isProgram: Bool = false
         /// For a program, the node that let it in.
         var owner: NodeID?
     }
@@ -22,7 +23,7 @@ struct MemberDirectory: Sendable {
         case members
         /// The other nodes, and programs.
         case peers
-        /// The other members whose keys outlast their processes.
+        /// The other members, without programs.
         case recipients
     }
 
@@ -65,7 +66,7 @@ struct MemberDirectory: Sendable {
     func label(of key: NodeID, in scope: Scope = .members) -> String? {
         let name: String = name(of: key)
         let isShared: Bool = namesakes[KnownKeys.fold(name), default: []].contains {
-            person(of: $0.key) != person(of: key) && (scope != .recipients || !$0.hasTemporaryKey)
+            person(of: $0.key) != person(of: key) && (scope != .recipients || !$0.isProgram)
         }
         return isShared ? "\(name) (\(person(of: key).shortFingerprint))" : nil
     }
@@ -128,7 +129,7 @@ struct MemberDirectory: Sendable {
     private func matches(_ text: String, in scope: Scope) -> [Entry] {
         let named: [NodeID] = namesakes[KnownKeys.fold(text), default: []].map(\.key)
         let found: [Entry] = entries.filter {
-            (scope != .recipients || !$0.hasTemporaryKey)
+            (scope != .recipients || !$0.isProgram)
                 && (named.contains($0.key) || Self.isPrefix(text, of: $0.key))
         }
         // A node's programs often share its name, which then means the node.

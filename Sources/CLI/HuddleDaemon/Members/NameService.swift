@@ -67,8 +67,8 @@ actor NameService: LoopActor {
             seen.insert($0.node).inserted
         }
         var entries: [MemberDirectory.Entry] = listed.map { member in
-            // A program borrows its node's name, and must not become the holder of it.
-            if !member.hasTemporaryKey, member.owner == nil,
+            // A program borrows its node's name, and a container passes its name to the next one.
+            if !member.isTemporary, member.owner == nil,
                 known.note(member.node, as: member.name)
             {
                 hasUnsavedKeys = true
@@ -78,7 +78,8 @@ actor NameService: LoopActor {
                 key: member.node,
                 name: member.name.isEmpty ? known.name(of: member.node) : member.name,
                 isLocal: member.node == node.id,
-                hasTemporaryKey: member.hasTemporaryKey,
+                isTemporary: member.isTemporary,
+                isProgram: member.isProgram,
                 owner: member.owner
             )
         }
@@ -128,7 +129,7 @@ actor NameService: LoopActor {
 
     /// Records that a member's present name belongs to its key.
     private func verify(_ member: MemberDirectory.Entry) throws(ControlFailure) {
-        guard !member.hasTemporaryKey else { return }
+        guard !member.isTemporary else { return }
         known.note(member.key, as: member.name, isVerified: true)
         do {
             try known.save()

@@ -16,7 +16,12 @@ package enum Request: Encodable, Sendable {
     case createRoom(name: String)
     case joinRoom(target: String, at: String? = nil, addresses: [String]? = nil)
     case dialMembers(addresses: [String])
-    case openInvite(uses: Int? = nil, seconds: Int? = nil, isForProgram: Bool? = nil)
+    case openInvite(
+        uses: Int? = nil,
+        seconds: Int? = nil,
+        isForProgram: Bool? = nil,
+        temporary: Bool? = nil
+    )
     case removeMember(member: String)
     case closeRoom
     case closeInvites(slot: Int? = nil)

@@ -1,4 +1,5 @@
 import Huddle
+import MeshEngine
 import MeshNet
 import MeshWire
 
@@ -14,12 +15,12 @@ actor InviteService: LoopActor {
         (self.node, self.events, self.tasks, loop) = (node, events, tasks, node.loop)
     }
 
-    func open(uses: Int, lifetime: Duration, isForProgram: Bool) async throws -> InviteInfo {
+    func open(uses: Int, lifetime: Duration, for guests: GuestKind) async throws -> InviteInfo {
         _ = try await node.requireRoom()
         let invite: Invite = try await node.invite(
             uses: uses,
             lifetime: lifetime,
-            isForProgram: isForProgram
+            for: guests
         )
         ledger.noteOpened(invite.slot, uses: uses)
         return describe(invite)

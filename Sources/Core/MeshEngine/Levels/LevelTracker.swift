@@ -57,6 +57,7 @@ struct LevelTracker: Sendable {
     func status(in view: View, roster: Roster, links: [Link]) -> LevelStatus {
         let listed: [ProcessID] = view.members.map(\.process)
         // The connection of a node that crashed while leaving outlasts its membership.
+        // order: the members are sorted below
         let connected: [NodeID] = links.nodes.filter {
             roster.isOpen || roster.members.contains($0)
         }

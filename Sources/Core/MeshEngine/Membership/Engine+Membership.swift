@@ -41,9 +41,7 @@ extension Engine {
             return events.append(.joinFailed(request, .outdated(needs: record.level)))
         }
         openRoom(record, on: .resume(request), now: now)
-        for address in record.addresses {
-            contacts.note(address, nodeID: nil, isMember: true, now: now)
-        }
+        dialMembers(of: record, now: now)
         if let state {
             runtime?.consensus.recover(state, within: configuration.resumeWindow * 4 / 5, now: now)
         }
@@ -78,6 +76,20 @@ extension Engine {
         let record: RoomRecord = RoomRecord(secret: secret, name: "", addresses: addresses)
         openRoom(record, on: .granted(isStored: finished.hasStored(secret.room)), now: now)
         if let early = finished.earlyRoster { receiveRoster(early, from: inviter, now: now) }
+    }
+
+    /// Enters the room again as a temporary process, after an invitation has turned out to be for one.
+    private mutating func reenter(_ granted: RoomRecord, request: RequestID, now: Instant) {
+        guard let roster = granted.roster, prepareEntry(request, as: .temporary) else { return }
+        openRoom(granted, on: .reenter(request), now: now)
+        dialMembers(of: granted, now: now)
+        start(with: roster, now: now)
+    }
+
+    private mutating func dialMembers(of record: RoomRecord, now: Instant) {
+        for address in record.addresses {
+            contacts.note(address, nodeID: nil, isMember: true, now: now)
+        }
     }
 
     /// Returns whether the node is free to enter a room, and makes it a new process if it has to be.
@@ -128,6 +140,7 @@ extension Engine {
                 search.take()?.cancel(&endpoint, now: now)
                 endpoint.closeAll(reason: .leaving, now: now)
             case .joinView(let inviter): runtime?.consensus.join(via: inviter, now: now)
+            case .reenter(let request, let granted): reenter(granted, request: request, now: now)
             case .arrive:
                 storeRecord()
                 RosterExchange.send(.arrival, to: links.nodes, endpoint: &endpoint, now: now)
@@ -221,7 +234,11 @@ extension Engine {
             )
             perform(actions, now: now)
             if isFirst, roster != nil, let granted = record {
-                transition(.listed(by: link.process, granted), now: now)
+                let isTemporary: Bool = keeper?.needsTemporaryProcess == true
+                transition(
+                    isTemporary ? .listedAsTemporary(granted) : .listed(by: link.process, granted),
+                    now: now
+                )
             }
             finishInterruptedDeparture(now: now)
         }

@@ -12,7 +12,7 @@ import MeshWire
 /// Every phase can also end in `outside`. Two invariants hold, and ``handle(_:now:)`` asserts them:
 ///
 /// - Each request is answered once. A phase holds the only request that waits, and the transition out
-///   of it either answers that request or passes it to the next phase.
+///   of it either answers that request or passes it on.
 /// - A room is closed once. Only a transition from a phase with a room to `outside` returns
 ///   ``Action/closeRoom``, and every such transition does.
 struct RoomLifecycle: Sendable {
@@ -24,6 +24,11 @@ struct RoomLifecycle: Sendable {
         case granted(isStored: Bool)
         /// The first roster has arrived, and completes the record of what the inviter has granted.
         case listed(by: ProcessID, RoomRecord)
+        /// The same, if the roster lists the node as a temporary member.
+        case listedAsTemporary(RoomRecord)
+        /// The node comes back as a temporary process, with what it was granted.
+        case reenter(RequestID)
+        case connected(ProcessID)
         /// The node is in a view that takes writes.
         case usable
         /// The node is in the room, but lacks a quorum or a working disk.
@@ -44,6 +49,8 @@ struct RoomLifecycle: Sendable {
         /// End the search, and any connection whose grant has not arrived.
         case abandonSearch
         case joinView(via: ProcessID)
+        /// Begin a temporary process, which takes the request over.
+        case reenter(RequestID, RoomRecord)
         /// Store the room's record, and release the invitation that is reserved for this node.
         case arrive
         /// Show this node's profile, and look for the other members.
@@ -53,11 +60,21 @@ struct RoomLifecycle: Sendable {
         case closeRoom
     }
 
+    /// How an entering node gets into a view.
+    private enum Approach: Sendable {
+        /// It founds one, or asks the inviter that it is connected to.
+        case direct
+        /// It has the room's state, and has to resume that.
+        case byResuming
+        /// It asks whichever member it connects to.
+        case byDialing
+    }
+
     private enum Phase: Sendable {
         case outside
         case searching(RequestID)
         /// Admitted or founding, and not yet in a usable view.
-        case entering(RequestID, deadline: Instant, isStored: Bool = false)
+        case entering(RequestID, deadline: Instant, Approach = .direct)
         /// Back after a restart, and looking for members until `deadline`.
         case resuming(RequestID, deadline: Instant)
         case member
@@ -130,10 +147,13 @@ struct RoomLifecycle: Sendable {
         case (.outside, .resume(let request)):
             let next: Phase = .resuming(request, deadline: now + resumeWindow)
             return enter(next, .emit(.roomPhase(.connecting)))
+        case (.outside, .reenter(let request)):
+            return enter(.entering(request, deadline: now + admissionTimeout, .byDialing))
         case (.outside, .leave(let request)): return [.emit(.left(request))]
 
         case (.searching(let request), .granted(let isStored)):
-            return enter(.entering(request, deadline: now + admissionTimeout, isStored: isStored))
+            let approach: Approach = isStored ? .byResuming : .direct
+            return enter(.entering(request, deadline: now + admissionTimeout, approach))
         case (.searching(let request), .failed(let failure?)):
             return fail(request, failure, after: .abandonSearch)
         case (.searching(let request), .outdated(let level)):
@@ -147,16 +167,21 @@ struct RoomLifecycle: Sendable {
                 .emit(.roomPhase(.none))
             )
 
-        case (.entering(let request, _, isStored: true), .listed(_, let granted)):
+        case (.entering(let request, _, _), .listedAsTemporary(let granted)):
+            // Peers tell a process's kind from its incarnation, which a connection cannot change.
+            return enter(.outside, .closeRoom, .reenter(request, granted))
+        case (.entering(_, _, .byDialing), .connected(let peer)), (.resuming, .connected(let peer)):
+            return [.joinView(via: peer)]
+        case (.entering(let request, _, .byResuming), .listed(_, let granted)):
             // Joining as a new member would replace the stored state, which may be the only copy.
             let answer: Event = .invitedBack(request, granted)
             return enter(.outside, .closeRoom, .emit(.roomPhase(.none)), .emit(answer))
         case (.entering, .listed(let inviter, _)), (.leaving, .listed(let inviter, _)):
             return [.joinView(via: inviter)]
-        case (.entering(let request, _, let isStored), .timeout(let progressAt)):
+        case (.entering(let request, _, let approach), .timeout(let progressAt)):
             let deadline: Instant = progressAt + admissionTimeout
             guard deadline > now else { return transition(on: .failed(nil), now: now) }
-            return enter(.entering(request, deadline: deadline, isStored: isStored))
+            return enter(.entering(request, deadline: deadline, approach))
         case (.resuming(let request, _), .timeout):
             return enter(.entering(request, deadline: now + admissionTimeout))
 
@@ -203,7 +228,9 @@ struct RoomLifecycle: Sendable {
                 default: exitCause.admissionFailure
                 }
             return [.emit(.joinFailed(request, failure))] + end(exit, isUnconfirmed: isUnconfirmed)
-        case .search, .create, .resume, .granted, .listed, .timeout: return []
+        case .search, .create, .resume, .reenter, .granted, .listed, .listedAsTemporary, .connected,
+            .timeout:
+            return []
         }
     }
 
@@ -243,7 +270,7 @@ extension RoomLifecycle.Action {
     fileprivate func answers(_ request: RequestID) -> Bool {
         switch self {
         case .emit(.joined(request)), .emit(.joinFailed(request, _)), .emit(.left(request)),
-            .emit(.invitedBack(request, _)):
+            .emit(.invitedBack(request, _)), .reenter(request, _):
             true
         default: false
         }

@@ -9,7 +9,7 @@ import MeshWire
 struct Certificate: Sendable {
     enum Kind: UInt8, Sendable {
         case member
-        /// A temporary key that came in by an ordinary invitation.
+        /// A temporary key, or any key that came in by a temporary invitation.
         case guest
         /// A temporary key that is a member only as long as its issuer is.
         case program

@@ -73,7 +73,8 @@ package struct Roster: Sendable {
 
     /// The members whose keys outlast their processes, sorted.
     package var permanentMembers: [NodeID] {
-        members.intersection(certificates.filter { $0.kind == .member }.map(\.subject)).sorted()
+        Set(certificates.filter { $0.kind == .member && valid.contains($0.id) }.map(\.subject))
+            .sorted()
     }
 
     func update(with certificates: [Certificate]) -> RosterUpdate {

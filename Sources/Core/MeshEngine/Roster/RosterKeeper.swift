@@ -49,8 +49,8 @@ struct RosterKeeper {
     private let keysInUse: () -> Set<NodeID>
     private var exchange: RosterExchange = RosterExchange()
     private var voidCertificates: VoidCertificates = VoidCertificates()
-    /// The slots of the invitations that admit this node's programs.
-    private var programSlots: Set<UInt8> = []
+    /// Whom the last invitation in each slot admits.
+    private var invitations: [UInt8: GuestKind] = [:]
     private var removal: PendingRemoval?
 
     init(
@@ -69,6 +69,12 @@ struct RosterKeeper {
 
     /// Whether this node has signed its departure.
     var hasResigned: Bool { roster?.departed.contains(process.nodeID) == true }
+    /// Whether the roster lists this node only as a temporary member, although its process is not one.
+    var needsTemporaryProcess: Bool {
+        guard let roster, process.kind != .temporary else { return false }
+        return roster.members.contains(process.nodeID)
+            && !roster.permanentMembers.contains(process.nodeID)
+    }
     var pendingRemoval: RequestID? { removal?.request }
     var removalTarget: NodeID? { removal?.target }
     var deadline: Instant? { removal?.deadline }
@@ -95,9 +101,7 @@ struct RosterKeeper {
 
     // MARK: Admission
 
-    mutating func noteInvitation(slot: UInt8, isForProgram: Bool) {
-        if isForProgram { programSlots.insert(slot) } else { programSlots.remove(slot) }
-    }
+    mutating func noteInvitation(slot: UInt8, for guests: GuestKind) { invitations[slot] = guests }
 
     /// Certifies a guest that has used an invitation.
     mutating func admit(
@@ -109,8 +113,11 @@ struct RosterKeeper {
         guard var next = roster else { return [] }
         let incarnation: UInt64? = endpoint.incarnation(of: guest)
         let kind: Certificate.Kind =
-            incarnation.map(ProcessKind.init(incarnation:)) != .temporary
-            ? .member : programSlots.contains(slot) ? .program : .guest
+            switch (invitations[slot], incarnation.map(ProcessKind.init(incarnation:))) {
+            case (.program, .temporary): .program
+            case (.temporary, _), (_, .temporary): .guest
+            default: .member
+            }
         let certificate: Certificate? = next.admit(
             guest,
             as: kind,

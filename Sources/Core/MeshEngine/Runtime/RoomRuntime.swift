@@ -84,8 +84,9 @@ final class RoomRuntime {
         var record: RoomRecord = base
         record.roster = roster
         record.secret = roster?.secret ?? base.secret
-        record.policy = consensus.policy
+        if consensus.genesis != nil { record.policy = consensus.policy }
         record.level = levels.required
+        record.isTemporary = process.kind == .temporary
         return record
     }
 
