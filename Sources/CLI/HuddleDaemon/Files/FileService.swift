@@ -70,14 +70,14 @@ actor FileService: LoopActor {
                 "a file has at most \(FileSharing.recipientLimit) recipients"
             )
         }
-        var addressees: Set<NodeID> = Set(recipients.isEmpty ? await presentMembers() : recipients)
+        var addressees: Set<NodeID> = Set(recipients.isEmpty ? await otherMembers() : recipients)
         let sharing: FileSharing = try await tracker.sharing(on: self)
         let (batch, offers): ([OfferMaker.Prepared], [Offer])
         do {
             let count: Int = min(try await awaitQuota(), FileSharing.batchLimit)
             let leading: [FilePath] = Array(paths.prefix(count))
             batch = try await maker.prepare(leading, to: recipients, guest: guest, in: sharing)
-            if recipients.isEmpty { addressees.formUnion(await presentMembers()) }
+            if recipients.isEmpty { addressees.formUnion(await otherMembers()) }
             offers = try await offer(batch.map(\.draft), in: sharing).map(Offer.init)
         } catch {
             throw OfferMaker.failure(error, sending: paths[0])
@@ -135,9 +135,9 @@ actor FileService: LoopActor {
         return limit - tracker.ownOffers.count
     }
 
-    /// The other members that are present, without programs, which fetch files only for others.
-    private func presentMembers() async -> [NodeID] {
-        await node.members.filter { $0.isPresent && !$0.isProgram && $0.node != node.id }.map(
+    /// The other members that have not stopped, without programs, which fetch files only for others.
+    private func otherMembers() async -> [NodeID] {
+        await node.members.filter { !$0.isProgram && $0.node != node.id }.map(
             \.node
         )
     }
