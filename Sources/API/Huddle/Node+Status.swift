@@ -48,6 +48,12 @@ extension Node {
         return member.isPresent && (isLocal || isCurrent || driver.engine.isInReach(node))
     }
 
+    /// The room's servers, present or not.
+    package var servers: Set<NodeID> { driver.engine.servers }
+
+    /// The voters that this side needs in order to be the primary one.
+    package var missingQuorum: MissingQuorum? { driver.engine.missingQuorum }
+
     /// The number of processes in the view.
     var viewSize: Int { stay.view?.members.count ?? 0 }
 

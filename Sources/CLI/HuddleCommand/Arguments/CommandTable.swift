@@ -112,6 +112,8 @@ let commandTable: [CommandSpecification] = [
                 + "side of a partition accepts writes, and the sides merge when they reconnect. "
                 + "With 'majority', only a side with more than half of the members accepts "
                 + "writes; rank breaks a tie.",
+            "If a room has servers, only they vote and lead, so other machines can come and go. "
+                + "Locks work while more than half of the servers are up. Use one, three or five.",
             "With --join-file, the node joins only if it has no room with others, so the command can "
                 + "be repeated; with --detach, also while the node is running.",
             "See 'huddle fault --help' for the syntax of --fault.",
@@ -133,6 +135,8 @@ let commandTable: [CommandSpecification] = [
                 "TIME",
                 "continue without a majority after this time, such as 30s"
             ),
+            .flag("--server", "be one of the room's servers, now and at later starts"),
+            .flag("--no-server", "stop being a server"),
             .value("--feature-level", "N", "keep the room open to Huddle 1.N"),
             .value("--name", "NAME", "set and remember the display name (default: user@host)"),
             .value(

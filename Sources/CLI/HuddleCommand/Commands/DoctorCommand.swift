@@ -212,6 +212,9 @@ enum DoctorCommand {
                 fix: "upgrade the older Huddle; any two 1.x versions work together"
             )
         }
+        if let (message, fix) = status.room?.primaryWarning {
+            findings.append(Finding("room", message, .warning, fix: fix))
+        }
         return findings + status.warnings.map { Finding("node", $0.message, .problem, fix: $0.fix) }
     }
 

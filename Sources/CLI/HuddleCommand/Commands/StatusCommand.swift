@@ -24,7 +24,7 @@ enum StatusCommand {
                     + "\(node.protocolVersion ?? 0)"
             )
         }
-        lines += status.warnings.map {
+        lines += (status.warnings + [status.room?.primaryWarning].compactMap(\.self)).map {
             "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"
         }
         let notes: [String?] =
@@ -65,19 +65,15 @@ enum StatusCommand {
         head += "\(people.count) \(people.count == 1 ? "member" : "members")  "
         head += "view \(room.epoch ?? "none")"
         if let isPrimary = room.isPrimary {
-            head += "  "
             head +=
-                isPrimary
-                ? Style.dim("primary")
-                : Style.yellow("not the primary partition")
-                    + "; if the missing members will not return, run 'huddle adopt'"
+                "  "
+                + (isPrimary ? Style.dim("primary") : Style.yellow("not the primary partition"))
         }
-        if let quorum = room.suspended {
+        if let quorum = room.suspended, quorum.have < quorum.need {
             head +=
                 "  " + Style.yellow("suspended: \(quorum.have) reachable, \(quorum.need) required")
-        } else if room.epoch == nil {
-            head += "  " + Style.yellow("suspended: no reachable member has the room's state")
-            head += "; if all members were down at once, run 'huddle adopt'"
+        } else if room.suspended != nil || room.epoch == nil {
+            head += "  " + Style.yellow("suspended")
         }
         lines.append(head)
         for person in people {
@@ -138,6 +134,8 @@ enum StatusCommand {
         var line =
             "\(mark) \(member.name.printable.padded(20)) \(member.fingerprint.printable.prefix(8))"
         if isLeader { line += "  leader" }
+        if member.isServer == true { line += "  server" }
+        if member.isTemporary == true { line += "  temporary" }
         if member.isLocal { line += "  this node" }
         if let owner = member.owner { line += "  program of \(owner.printable.prefix(8))" }
         if let guests = member.guests {

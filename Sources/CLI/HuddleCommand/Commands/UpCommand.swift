@@ -22,9 +22,12 @@ enum UpCommand {
         var configuration = try configuration(invocation)
         let network: LateNetwork = try LateNetwork(invocation, places: configuration.places)
         configuration.interfaces = network.interfaces
+        let role: ServerRole = try ServerRole(invocation, places: configuration.places)
+        configuration.isServer = role.isServer
         if let file = try JoinFile(invocation), invocation.has("--detach"),
             let client = try? invocation.connect()
         {
+            try role.check(against: client.ask(.status).decode())
             let greeting: Greeting = try file.join(through: client, at: invocation.peerAddresses())
             Terminal.print(
                 invocation.wantsJSON
@@ -34,7 +37,7 @@ enum UpCommand {
         }
         guard !invocation.has("--detach") else { return try Detached.start(invocation) }
         do {
-            return try await serve(invocation, configuration, network)
+            return try await serve(invocation, configuration, network, role)
         } catch {
             try Readiness(invocation)?.tell(error.json)
             throw error
@@ -107,7 +110,8 @@ enum UpCommand {
     private static func serve(
         _ invocation: Invocation,
         _ configuration: NodeConfiguration,
-        _ network: LateNetwork
+        _ network: LateNetwork,
+        _ role: ServerRole
     ) async throws(Failure) -> Int32 {
         let node: Node
         do {
@@ -126,6 +130,7 @@ enum UpCommand {
         var metrics: MetricsServer?
         defer { withExtendedLifetime(metrics) {} }
         do throws(Failure) {
+            try role.save()
             if let address = try invocation.address("--metrics") {
                 metrics = try MetricsServer(address, controlSocket: path)
             }

@@ -29,6 +29,8 @@ package struct Status: Codable, Sendable {
         package var downloadFolder: String?
         /// The interfaces and hosts that the node was told to use and is waiting for, in words.
         package var waitingFor: [String]?
+        /// Present if it was started as a server.
+        package var isServer: Bool?
     }
 
     /// Outside a room, only `phase` and either `name` or `reason` are present.
@@ -55,6 +57,8 @@ package struct Status: Codable, Sendable {
         package var featureLevel: Int?
         /// The members that keep the feature level from rising.
         package var heldBackBy: [LaggingMember]?
+        /// The voters that this side needs in order to be the primary one.
+        package var waitsFor: MissingVoters?
 
         /// Says who keeps the room from using the features of a later version, if anybody does.
         package var upgradeNote: String? {
@@ -74,6 +78,13 @@ package struct Status: Codable, Sendable {
         package var featureLevel: Int?
     }
 
+    package struct MissingVoters: Codable, Sendable {
+        /// How many of the members are enough.
+        package let count: Int
+        package let members: [MemberKey]
+        package let areServers: Bool
+    }
+
     package enum Phase: String, Codable, Sendable { case none, connecting, joined, left }
 
     package struct Quorum: Codable, Sendable {
@@ -91,6 +102,9 @@ package struct Status: Codable, Sendable {
         package var owner: String?
         /// The browser guests that it acts for.
         package var guests: [String]?
+        package var isServer: Bool?
+        /// Present if it came in by a temporary invitation.
+        package var isTemporary: Bool?
     }
 
     package struct Offers: Codable, Sendable {

@@ -61,7 +61,8 @@ struct StatusService: Sendable {
                 interfaces: node.configuration.interfaces?.sorted(),
                 bufferBytes: node.bufferBytes,
                 downloadFolder: files.policy.folder.percentEncoded,
-                waitingFor: missing.isEmpty ? nil : missing
+                waitingFor: missing.isEmpty ? nil : missing,
+                isServer: node.configuration.isServer ? true : nil
             ),
             room: room(status, directory),
             sessions: sessions(),
@@ -104,6 +105,7 @@ struct StatusService: Sendable {
             return Status.Room(phase: phase, name: await node.nameOfRoom)
         }
         let view = await room.view
+        let servers: Set<NodeID> = await node.servers
         var members: [Status.Member] = []
         for member in await room.members {
             let guests: [String] = await chat.guests(of: member)
@@ -115,7 +117,9 @@ struct StatusService: Sendable {
                     isLeader: member.isLeader,
                     isLocal: member.isLocal,
                     owner: member.owner?.fingerprint,
-                    guests: guests.isEmpty ? nil : guests
+                    guests: guests.isEmpty ? nil : guests,
+                    isServer: servers.contains(member.node) ? true : nil,
+                    isTemporary: member.isTemporary && !member.isProgram ? true : nil
                 )
             )
         }
@@ -137,6 +141,13 @@ struct StatusService: Sendable {
                 featureLevel: $0.supported.map { Int($0.number) }
             )
         }
+        let waitsFor: Status.MissingVoters? = await node.missingQuorum.map {
+            Status.MissingVoters(
+                count: $0.count,
+                members: $0.nodes.map(directory.describe),
+                areServers: $0.areServers
+            )
+        }
         return await Status.Room(
             phase: phase,
             name: room.name,
@@ -154,7 +165,8 @@ struct StatusService: Sendable {
             isUnused: rooms.isRoomUnused() ? true : nil,
             id: node.publicRoomID(),
             featureLevel: levels.map { Int($0.level.number) },
-            heldBackBy: lagging.isEmpty ? nil : lagging
+            heldBackBy: lagging.isEmpty ? nil : lagging,
+            waitsFor: waitsFor
         )
     }
 
