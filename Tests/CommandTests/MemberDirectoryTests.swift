@@ -122,10 +122,10 @@ struct MemberDirectoryTests {
 
     @Test func aProgramYieldsOnlyToItsOwnNode() throws {
         let node = Entry(key: bob, name: "bob", isOffline: true)
-        let own = directory([node, Entry(key: cy, name: "bob", hasTemporaryKey: true, owner: bob)])
+        let own = directory([node, Entry(key: cy, name: "bob", isProgram: true, owner: bob)])
         #expect(try own.resolve("bob", in: .peers) == bob)
         let other = directory([
-            node, Entry(key: cy, name: "bob", hasTemporaryKey: true, owner: ada),
+            node, Entry(key: cy, name: "bob", isProgram: true, owner: ada),
         ])
         #expect(throws: ControlFailure.self) { try other.resolve("bob", in: .peers) }
         #expect(try other.resolve("bob", in: .recipients) == bob)

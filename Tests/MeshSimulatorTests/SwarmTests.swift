@@ -47,7 +47,7 @@ import Testing
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
         let ofHosts: [Swarm.Class] = [
             .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp, .hungDisk,
-            .rollback, .returns, .upgrades,
+            .rollback, .returns, .upgrades, .servers, .oldVersion,
         ]
         let uneven: [Swarm.Class] = [.orderedJitter, .slots]
         let ofTime: [Swarm.Class] = [.limits, .absence]
@@ -67,7 +67,8 @@ import Testing
         #expect((80...120).contains(hosts.count { !$0.disks.isEmpty }))
         #expect((100...140).contains(hosts.count { $0.retention != .standard }))
         #expect((50...95).contains(hosts.count { $0.classes.contains(.absence) }))
-        for kind in ofHosts + [.move] where kind != .disks {
+        #expect((55...90).contains(hosts.count { $0.classes.contains(.servers) }))
+        for kind in ofHosts + [.move] where kind != .disks && kind != .servers {
             #expect((30...70).contains(hosts.count { $0.classes.contains(kind) }))
         }
     }

@@ -10,6 +10,8 @@ package struct Holders: Sendable {
         "when a write is acknowledged, a majority of a view of its branch holds it"
 
     private var members: [Epoch: [UInt64]] = [:]
+    /// The number of absent servers, which count toward a majority too.
+    private var absent: [Epoch: Int] = [:]
     /// How far each process came in the log of each view.
     private var heads: [Epoch: [UInt64: UInt64]] = [:]
     private var last: [Life: Position] = [:]
@@ -20,6 +22,7 @@ package struct Holders: Sendable {
         if let view = seen.view, members[view.epoch] == nil {
             // order: those of a view are an array
             members[view.epoch] = view.members.map(\.process).filter(view.isVoter).map(\.tag)
+            absent[view.epoch] = view.absentServers.count
         }
         guard last[seen.life] != seen.head else { return }
         last[seen.life] = seen.head
@@ -52,6 +55,6 @@ package struct Holders: Sendable {
     private func isHeld(_ position: Position, by epoch: Epoch) -> Bool {
         guard let members = members[epoch], let heads = heads[epoch] else { return false }
         let count = members.count { heads[$0].map { $0 >= position.index } ?? false }
-        return count * 2 > members.count
+        return count * 2 > members.count && count * 2 >= members.count + absent[epoch, default: 0]
     }
 }

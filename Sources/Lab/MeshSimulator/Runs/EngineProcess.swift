@@ -41,6 +41,7 @@ package final class EngineProcess: MeshProcess {
         clock: VirtualClock,
         disk: SimulatedDisk? = nil,
         isOpen: Bool = true,
+        isServer: Bool = false,
         verifier: any SignatureVerifier = Ed25519Verifier(),
         retention: RetentionLimits = .standard,
         features: FeatureSet = .current,
@@ -63,6 +64,7 @@ package final class EngineProcess: MeshProcess {
         )
         configuration.unixOrigin = Self.unixOrigin - clock.offset.components.seconds
         configuration.createsOpenRooms = isOpen
+        configuration.isServer = isServer
         configuration.verifier = verifier
         (configuration.retention, configuration.features) = (retention, features)
         if disk != nil { configuration.kind = .durable(store: 0) }
@@ -175,6 +177,12 @@ package final class EngineProcess: MeshProcess {
     package var room: RoomState? { engine.room }
 
     var roster: Roster? { engine.roster }
+
+    var isServer: Bool { engine.configuration.isServer && process.isDurable }
+
+    var levelStatus: LevelStatus? { engine.levelStatus }
+
+    var exitCause: ExitCause { engine.exitCause }
 
     var features: FeatureSet { engine.configuration.features }
 

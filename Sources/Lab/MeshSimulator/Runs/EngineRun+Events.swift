@@ -76,6 +76,7 @@ extension EngineRun {
         case .view(let view):
             if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
             levels.note(view: view.members.compactMap { lives[$0] })
+            if view.isPrimary { try checkVotes(of: life) }
         case .inviteBurned, .lock, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
             break
@@ -206,7 +207,10 @@ extension EngineRun {
 
     private func note(_ phase: RoomPhase, _ life: Life) throws(Violation) {
         world.note("room \(phase)", node: life.node)
-        if let process = world.nodes[life.node].process { lives[process.process] = life }
+        if let process = world.nodes[life.node].process {
+            lives[process.process] = life
+            if process.isServer { votes.noteServer(process.process) }
+        }
         if phase == .none { lifecycle.forget(life) }
         guard case .left(let exit) = phase else { return }
         if let process = world.nodes[life.node].process { clients.ledger.noteExit(process.process) }

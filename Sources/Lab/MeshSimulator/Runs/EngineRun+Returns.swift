@@ -7,13 +7,13 @@ import MeshWire
 
 // Members that leave for good or are removed, and are invited again.
 extension EngineRun {
-    /// Leaves the room for good; a node with a disk keeps its state for a later invitation.
+    /// Leaves the room for good; a node with a disk may keep its state for a later invitation.
     func beginQuit(_ index: Int) throws(Violation) {
         guard records[index] != nil, !world.nodes[index].isPaused else { return }
         // The others refuse the node from now on, even if it crashes before it has left.
         outcasts.insert(index)
         levels.noteDeparture(of: index)
-        returning.willQuit(life(index))
+        returning.willQuit(life(index), from: world.nodes[index].process?.status.view)
         try leave(index)
     }
 
@@ -42,15 +42,18 @@ extension EngineRun {
 
     /// Resumes a stored room with what an inviter has granted, as a node does.
     func resume(_ life: Life, granted: RoomRecord) throws(Violation) {
-        var record: RoomRecord = returning.resume(life, granted: granted)
-        record.policy = policy
-        records[life.node] = record
+        records[life.node] = try returning.resume(life, granted: granted)
         try rejoin(life.node)
     }
 
     /// Forgets the record of a node that is out of the room for good.
     func forgetRoom(of index: Int) {
-        returning.didLeave(index, with: records.removeValue(forKey: index))
         leavers.insert(index)
+        guard let record = records.removeValue(forKey: index),
+            let cause = world.nodes[index].process?.exitCause
+        else { return }
+        if !returning.didLeave(life(index), with: record, cause: cause) {
+            cluster.eraseDisk(of: index)
+        }
     }
 }

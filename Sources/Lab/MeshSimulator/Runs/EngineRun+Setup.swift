@@ -8,11 +8,13 @@ import MeshWire
 extension EngineRun {
     /// Makes the room, by short codes or by the stored record, and the session with all in it.
     func makeRoom() throws(Violation) {
-        let founder = Int(draw.next() % UInt64(swarm.nodes))
+        let drawn: Int = Int(draw.next() % UInt64(swarm.nodes))
+        let founder: Int = swarm.oldNode ?? drawn
         let create = takeRequest(founder, .control)
         try perform(.createRoom(create, name: "room", policy: policy), on: founder)
         try wait("a room is created within 1 s", .seconds(1)) { answers[create] != nil }
         try wait("the room's record comes within 1 s", .seconds(1)) { records[founder] != nil }
+        founderVote = world.nodes[founder].process?.process.voter
 
         for index in 0..<swarm.nodes where index != founder {
             if usesCodes {

@@ -23,7 +23,9 @@ extension EngineRun {
 
     /// Takes a node out of the room until its user upgrades it.
     func noteOutdated(_ life: Life) throws(Violation) {
-        try levels.checkRefusal(of: life)
+        // Level 1 need not wait for an old node that is out of the room.
+        let isOld: Bool = world.nodes[life.node].process?.features.level == .base
+        if !isOld || !outcasts.contains(life.node) { try levels.checkRefusal(of: life) }
         leavers.insert(life.node)
         retries.remove(life.node)
         outdated.insert(life)
@@ -39,7 +41,7 @@ extension EngineRun {
     func upgradeAllOutdated() {
         for node in world.nodes where levels.hasRisen {
             _ = cluster.apply(.upgrade(node.index, true))
-            if node.process?.features.level == .current { crash(node.index) }
+            if node.process.map({ $0.features.level <= .current }) == true { crash(node.index) }
         }
     }
 

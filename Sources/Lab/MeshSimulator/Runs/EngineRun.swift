@@ -45,6 +45,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     var lifecycle = ParticipantLifecycle()
     var removals: Removals = Removals()
     var levels: LevelSupport = LevelSupport()
+    var votes: ServerVotes = ServerVotes()
+    /// The vote of the node that created the room, which stays the first in rank.
+    var founderVote: UInt64?
     /// The processes that were told that they are too old for the room.
     var outdated: Set<Life> = []
     /// The key of each node that has run.
@@ -84,6 +87,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             seed: options.seed,
             isOpen: !usesCodes,
             retention: swarm.retention,
+            level: life.node == swarm.oldNode && life.incarnation == 1 ? .base : .current,
             now: now
         )
         (lives[process.process], keys[life.node]) = (life, process.process.nodeID)
@@ -203,6 +207,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
                 return "n\(node.index) still expects a removed member to return"
             }
         }
+        if let obstacle = roleObstacle { return obstacle }
         if let waiting = pending.min(by: { $0.key < $1.key }) {
             return "\(waiting.value.life) is waiting for a response to request "
                 + "\(waiting.value.request)"
@@ -244,6 +249,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
 
     override func finish() throws(Violation) {
         try finishCalls()
+        try checkFounderRank()
         try awaitNextLevel()
         var trial: LinkTrial = LinkTrial(self)
         if options.hasFaults { try trial.perform() }

@@ -91,6 +91,7 @@ package class SimulationRun<Process: MeshProcess> {
         returns =
             options.script?.returns ?? (!isAbandoned && (heal.happens(0.5) || !swarm.disks.isEmpty))
         cluster = SimulatedCluster(seed: options.seed, clocks: swarm.clocks, disks: swarm.disks)
+        cluster.servers = Set(swarm.servers)
         world = cluster.world
         world.trace.observer = observer
         agenda = Schedule(ties: generator.stream("run.ties"))
@@ -121,6 +122,8 @@ package class SimulationRun<Process: MeshProcess> {
             lines: played
         )
         (script.policy, script.disks, script.retention) = (policy, swarm.disks, swarm.retention)
+        script.servers = swarm.servers
+        script.oldNode = swarm.oldNode
         report.script = script
         report.traceHash = world.trace.digest
         report.events = world.trace.count
@@ -228,6 +231,8 @@ package class SimulationRun<Process: MeshProcess> {
         (swarm.clocks, swarm.disks, swarm.retention) = (
             script.clocks, script.disks, script.retention
         )
+        swarm.servers = script.servers
+        swarm.oldNode = script.oldNode
         swarm.safety = script.safety
         swarm.healed = script.healed
         swarm.script = []

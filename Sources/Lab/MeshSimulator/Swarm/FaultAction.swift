@@ -65,6 +65,8 @@ package enum FaultAction: Hashable, Sendable {
     case invite(Int, by: Int)
     /// A node's next process supports the next feature level; or, after a downgrade, does not.
     case upgrade(Int, Bool)
+    /// A node's next process is a server; or is none.
+    case server(Int, Bool)
 }
 
 extension FaultAction: CustomStringConvertible {
@@ -117,6 +119,7 @@ extension FaultAction: CustomStringConvertible {
         case .quit(let node): "quit n\(node)"
         case .invite(let node, let author): "invite n\(author)->n\(node)"
         case .upgrade(let node, let isOn): "\(isOn ? "upgrade" : "downgrade") n\(node)"
+        case .server(let node, let isOn): "\(isOn ? "promote" : "demote") n\(node)"
         }
     }
 

@@ -44,6 +44,10 @@ extension RunScript {
         ]
         if policy != .available { lines.append("policy \(policy)") }
         if !disks.isEmpty { lines.append("disks " + disks.map { "n\($0)" }.joined(separator: " ")) }
+        if !servers.isEmpty {
+            lines.append("servers " + servers.map { "n\($0)" }.joined(separator: " "))
+        }
+        if let oldNode { lines.append("old n\(oldNode)") }
         if retention != .standard { lines.append("limits \(retention.words)") }
         if let planted { lines.append("planted \(planted.rawValue)") }
         for (node, clock) in clocks.enumerated() {
@@ -77,7 +81,7 @@ extension RunScript {
         var hasHead = false
         // Nodes may be declared after the lines that name them.
         var lineNumbers: [Int] = []
-        var disksLine: Int = 1
+        var headerLines: [String: Int] = [:]
         for (place, line) in text.split(separator: "\n", omittingEmptySubsequences: false)
             .enumerated()
         {
@@ -95,7 +99,7 @@ extension RunScript {
                     let remark = parts.count > 1 ? parts[1].drop { $0 == " " } : ""
                     try read(words, remark: String(remark))
                     if words[0] == "at" { lineNumbers.append(place + 1) }
-                    if words[0] == "disks" { disksLine = place + 1 }
+                    headerLines[words[0]] = place + 1
                 } else if words.joined(separator: " ") == Self.head {
                     hasHead = true
                 } else {
@@ -113,15 +117,21 @@ extension RunScript {
                 reason: "a script must have a header and declare its nodes"
             )
         }
-        try checkNodes(lineNumbers: lineNumbers, disksLine: disksLine)
+        try checkNodes(lineNumbers: lineNumbers, headerLines: headerLines)
     }
 
     /// Refuses undeclared nodes, and jumps that add up to more than a clock can show.
-    private func checkNodes(lineNumbers: [Int], disksLine: Int) throws(ScriptSyntaxError) {
+    private func checkNodes(
+        lineNumbers: [Int],
+        headerLines: [String: Int]
+    ) throws(ScriptSyntaxError) {
         let undeclared: String =
             "undeclared node; the last `node` line declares n\(clocks.count - 1)"
-        guard disks.allSatisfy(clocks.indices.contains) else {
-            throw ScriptSyntaxError(line: disksLine, reason: undeclared)
+        let named: [(keyword: String, nodes: [Int])] = [
+            ("disks", disks), ("servers", servers), ("old", oldNode.map { [$0] } ?? []),
+        ]
+        for (keyword, nodes) in named where !nodes.allSatisfy(clocks.indices.contains) {
+            throw ScriptSyntaxError(line: headerLines[keyword] ?? 1, reason: undeclared)
         }
         var jumps: Duration = .zero
         for (line, number) in zip(lines, lineNumbers) {
@@ -163,6 +173,9 @@ extension RunScript {
             policy = named
         case "disks":
             disks = try rest.map { try Self.value([$0], { Self.node($0) }, "a node") }
+        case "servers":
+            servers = try rest.map { try Self.value([$0], { Self.node($0) }, "a node") }
+        case "old": oldNode = try Self.value(rest, { Self.node($0) }, "a node")
         case "limits": retention = try RetentionLimits(parsing: rest)
         case "planted":
             planted = try Self.value(rest, PlantedBug.init(rawValue:), "the name of a planted bug")
@@ -197,7 +210,7 @@ extension RunScript {
         default:
             let keywords: [String] = [
                 "layer", "seed", "policy", "disks", "planted", "returns", "healed", "faults",
-                "limits", "node", "at",
+                "limits", "node", "at", "servers", "old",
             ]
             let near: String? =
                 words[0].utf8.count <= Limits.keyBytes
@@ -321,6 +334,8 @@ extension FaultAction {
         case "multihome": return .multihome(try node(words, count: 2))
         case "upgrade": return .upgrade(try node(words, count: 2), true)
         case "downgrade": return .upgrade(try node(words, count: 2), false)
+        case "promote": return .server(try node(words, count: 2), true)
+        case "demote": return .server(try node(words, count: 2), false)
         case "firewall": return .firewall(try node(words, count: 2), true)
         case "unfirewall": return .firewall(try node(words, count: 2), false)
         case "disk": return .diskLatency(try node(words, count: 3), try duration(words))

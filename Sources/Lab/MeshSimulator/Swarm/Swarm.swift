@@ -20,9 +20,9 @@ package struct Swarm: Sendable {
         // These two are drawn for a ``Shape/small`` run alone.
         case orderedJitter, slots
         // These and `move` are drawn for a ``Shape/hosts`` run.
-        case multihoming, firewall, limits, absence, returns
+        case multihoming, firewall, limits, absence, returns, oldVersion
         // So are these; those after `disks` need it.
-        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback, upgrades
+        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback, upgrades, servers
     }
 
     /// How large a run is, and which classes of faults it may have.
@@ -72,6 +72,10 @@ package struct Swarm: Sendable {
     package var anchor: Int
     /// The nodes that have disks.
     package var disks: [Int] = []
+    /// The nodes that start as servers.
+    package var servers: [Int] = []
+    /// The node that creates the room with a process of feature level 0; its later ones are current.
+    package var oldNode: Int?
     /// Whether the anchor restarts alone at the end, and the others stay down if it can do without them.
     package private(set) var hasLastSurvivor: Bool = false
     /// How much of its past each node remembers.
@@ -103,9 +107,12 @@ package struct Swarm: Sendable {
         let uneven: [Class] = [.orderedJitter, .slots]
         let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal, .icmp] : []
         let ofTime: [Class] = [.limits, .absence]
-        let ofDisks: [Class] = [.disks, .diskFaults, .powerCut, .hungDisk, .rollback, .upgrades]
+        let ofDisks: [Class] = [
+            .disks, .diskFaults, .powerCut, .hungDisk, .rollback, .upgrades, .servers,
+        ]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + uneven + ofDisks + ofTime + [.returns]).contains($0)
+            !(Self.wideClasses + rare + uneven + ofDisks + ofTime + [.returns, .oldVersion])
+                .contains($0)
                 && ![.multihoming, .firewall, .removal, .icmp].contains($0) && shape.happens(0.4)
         }
         if !isWide { classes += rare.filter { generator.mixed("swarm.\($0)") < 8 } }
@@ -118,6 +125,7 @@ package struct Swarm: Sendable {
             classes += ofTime.filter { $0 == .limits || generator.mixed("swarm.\($0)") < 60 }
         }
         if hasHosts, generator.mixed("swarm.returns") < 25 { classes.append(.returns) }
+        if hasHosts, generator.mixed("swarm.oldVersion") < 20 { classes.append(.oldVersion) }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if isWide, generator.mixed("swarm.icmp") < 25 { classes.append(.icmp) }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
@@ -137,6 +145,8 @@ package struct Swarm: Sendable {
         if has(.disks) {
             disks = (0..<count).filter { $0 == anchor || generator.mixed("swarm.disk\($0)") < 80 }
         }
+        if has(.servers) { servers = Self.servers(among: disks, generator) }
+        if has(.oldVersion) { oldNode = (anchor + 1) % count }
         // A power cut just before the heal would leave no node running.
         hasLastSurvivor =
             has(.hungDisk) && !has(.powerCut) && length >= .seconds(6)
@@ -146,7 +156,7 @@ package struct Swarm: Sendable {
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
             Self.damage, Self.errors, Self.absences, Self.returns, Self.upgrades,
-            Self.lastSurvivor,
+            Self.roles, Self.firstUpgrade, Self.lastSurvivor,
         ] {
             script += part(self, generator)
         }
@@ -199,7 +209,7 @@ package struct Swarm: Sendable {
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
             case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp,
-                .hungDisk, .rollback, .upgrades, .limits, .absence, .returns:
+                .hungDisk, .rollback, .upgrades, .limits, .absence, .returns, .servers, .oldVersion:
                 break
             }
         }

@@ -34,6 +34,10 @@ package final class SimulatedCluster<Process: MeshProcess> {
     private let signatures: CachingVerifier = CachingVerifier()
     /// The nodes whose next process supports the next feature level.
     private var upgraded: Set<Int> = []
+    /// The nodes whose next process is a server.
+    var servers: Set<Int> = []
+    /// Whether a server was told to give up that role.
+    private(set) var hasDemoted: Bool = false
     /// Whether a disk was told to lose synced writes.
     private(set) var hasRolledBack: Bool = false
 
@@ -121,6 +125,10 @@ package final class SimulatedCluster<Process: MeshProcess> {
             hasRolledBack = true
         case .upgrade(let node, true): upgraded.insert(node)
         case .upgrade(let node, false): upgraded.remove(node)
+        case .server(let node, true): servers.insert(node)
+        case .server(let node, false):
+            servers.remove(node)
+            hasDemoted = true
         case .pause(let node, let duration): world.pause(node, for: duration)
         case .crashBeforeSending(let node): world.crashBeforeSending(node)
         case .slow(let node, let cost): world.nodes[node].cost = cost
@@ -168,6 +176,7 @@ extension SimulatedCluster where Process == EngineProcess {
             clock: world.nodes[life.node].clock,
             disk: disks[life.node],
             isOpen: isOpen,
+            isServer: servers.contains(life.node),
             verifier: signatures,
             retention: retention,
             features: upgraded.contains(life.node)
@@ -175,6 +184,9 @@ extension SimulatedCluster where Process == EngineProcess {
             now: now
         )
     }
+
+    /// Deletes the room's state from a node's disk.
+    func eraseDisk(of index: Int) { disks[index]?.erase() }
 
     /// Returns the room's state on a node's disk, if it has one.
     package func storedState(

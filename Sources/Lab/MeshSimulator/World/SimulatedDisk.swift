@@ -34,6 +34,13 @@ package final class SimulatedDisk {
 
     func repair() { (latency, isFull, rollback) = (Self.usualLatency, false, 0) }
 
+    func erase() {
+        contents = StoredState()
+        pending = []
+        history = []
+        isReplicated = false
+    }
+
     /// Starts a write; `isReplicated` means that the view has at least three voters.
     func begin(_ write: StorageWrite, head: UInt64, isReplicated: Bool, now: Instant) {
         let due: Instant = max(now, pending.last?.due ?? now) + latency

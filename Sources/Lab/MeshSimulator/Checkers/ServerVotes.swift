@@ -1,0 +1,42 @@
+import MeshConsensus
+import MeshWire
+
+/// Checks who votes in a room with servers, against the roles with which the run has started its nodes.
+struct ServerVotes {
+    static let invariant: String = "only servers vote, and each keeps its vote while it is away"
+
+    private var servers: Set<ProcessID> = []
+    /// The newest committed primary view that had servers, and their votes.
+    private var newest: (epoch: Epoch, votes: [UInt64])?
+    /// Whether a server may have lost its vote for a reason: a new role, a departure or a removal.
+    private var mayShrink: Bool = false
+
+    mutating func noteServer(_ process: ProcessID) { servers.insert(process) }
+
+    mutating func allowShrinking() { mayShrink = true }
+
+    /// Checks a view that is known to have committed.
+    mutating func check(_ view: View) throws(Violation) {
+        guard view.primary, !view.forced, view.epoch > newest?.epoch ?? .zero else { return }
+        let present: [ProcessID] = view.members.map(\.process).filter(servers.contains)
+        let votes: [UInt64] = view.voters + view.absentServers
+        if view.hasServers, view.voters != present.map(\.voter) {
+            throw Violation(Self.invariant, "the voters of \(view.epoch) are not its servers")
+        }
+        if let newest, !mayShrink, !view.hasServers || !newest.votes.allSatisfy(votes.contains) {
+            throw Violation(Self.invariant, "\(view.epoch) drops a server of \(newest.epoch)")
+        }
+        if view.hasServers { newest = (view.epoch, votes) }
+    }
+
+    /// Returns why the primary view of a healed room at level 1 is not final yet.
+    func obstacle(in view: View, formerMembers: Set<NodeID>) -> String? {
+        guard view.members.map(\.process).contains(where: servers.contains) else { return nil }
+        guard view.hasServers, view.leader.map(servers.contains) == true else {
+            return "the servers of \(view.epoch) neither vote alone nor lead"
+        }
+        // order: only tested for a match
+        let isAwaited: Bool = formerMembers.contains { view.absentServers.contains(where: $0.owns) }
+        return isAwaited ? "\(view.epoch) keeps the vote of a former member" : nil
+    }
+}

@@ -1,0 +1,46 @@
+import MeshWire
+
+extension Swarm {
+    /// Draws the nodes that start as servers; in a third of the runs, those are all with disks.
+    static func servers(among disks: [Int], _ seed: SeededGenerator) -> [Int] {
+        var random: SeededGenerator = seed.stream("swarm.firstServers")
+        let share: Double = random.pick([0.3, 0.6, 1])
+        return disks.filter { _ in random.happens(share) }
+    }
+
+    /// In half of the runs with servers, restarts nodes with the other role.
+    static func roles(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        var random: SeededGenerator = seed.stream("swarm.roles")
+        guard swarm.has(.servers), random.happens(0.5) else { return [] }
+        var servers: Set<Int> = Set(swarm.servers)
+        return swarm.times(.seconds(4), &random).flatMap { time -> [PlannedFault] in
+            let node: Int = random.pick(swarm.disks)
+            let isServer: Bool = servers.insert(node).inserted
+            if !isServer { servers.remove(node) }
+            return [PlannedFault(time: time, action: .server(node, isServer))]
+                + restart(node, at: time, &random)
+        }
+    }
+
+    /// Upgrades the node that holds the room at level 0, in three runs of four.
+    static func firstUpgrade(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
+        var random: SeededGenerator = seed.stream("swarm.firstUpgrade")
+        guard let node = swarm.oldNode, random.happens(0.75),
+            let time = swarm.times(.seconds(4), &random).first
+        else { return [] }
+        return restart(node, at: time, &random)
+    }
+
+    private static func restart(
+        _ node: Int,
+        at time: Instant,
+        _ random: inout SeededGenerator
+    ) -> [PlannedFault] {
+        let stop: FaultAction = random.happens(0.6) ? .leave(node) : .crash(node)
+        let pause: Duration = random.duration(in: .milliseconds(50)...(.seconds(2)))
+        return [
+            PlannedFault(time: time, action: stop),
+            PlannedFault(time: time + pause, action: .restart(node)),
+        ]
+    }
+}
