@@ -532,8 +532,10 @@ struct Coordinator: Sendable {
             }
             return election.sendInstalled(to: leader, &context)
         }
-        // A learner that has followed the log past this view has left it behind.
-        guard !context.log.policy.isMajority || context.log.epoch < epoch else { return }
+        // A learner that has followed the log past this view has left it behind. Only a newcomer
+        // to a room with several branches may start again on another one.
+        let mayGoBack: Bool = context.role == .joining && !context.log.policy.isMajority
+        guard mayGoBack || context.log.epoch < epoch else { return }
         election.extendWait(now: context.now)
         guard joiner.target != epoch else { return }
         let start: UInt64 = install.previous.index
