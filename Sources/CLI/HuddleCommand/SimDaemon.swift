@@ -6,7 +6,7 @@ import MeshFaults
 import MeshSimulator
 import MeshWire
 
-/// `huddle sim --layer daemon`; a process has one virtual clock, so its seeds run one after another.
+/// `huddle sim --layer daemon` and `office`; a process has one virtual clock, so its seeds run one after another.
 enum SimDaemon {
     @MainActor
     static func run(_ options: SimOptions) async throws(Failure) -> Int32 {
@@ -15,7 +15,13 @@ enum SimDaemon {
             !options.showsFigures
         else {
             throw .usage(
-                "--layer daemon takes --seeds or --replay, with --time, --policy and 2 to 4 --nodes",
+                "--layer \(options.runsOffice ? "office" : "daemon") takes --seeds or --replay, with --time, --policy and 2 to 4 --nodes",
+                command: "sim"
+            )
+        }
+        guard !options.runsOffice || options.nodes == nil && options.time == nil else {
+            throw .usage(
+                "--layer office draws its machines and lasts a week, so it takes neither --nodes nor --time",
                 command: "sim"
             )
         }
@@ -23,13 +29,7 @@ enum SimDaemon {
         for seed in options.replay.map({ $0...$0 }) ?? options.seeds {
             let report: DaemonRun.Report
             do {
-                report = try await DaemonRun(
-                    seed: seed,
-                    nodes: options.nodes,
-                    duration: options.time,
-                    policy: policy(of: options)
-                )
-                .run(trace: options.replay == nil ? nil : { @Sendable in print($0) })
+                report = try await run(seed, options)
             } catch {
                 throw Failure("system", "seed \(seed) cannot run: \(error)")
             }
@@ -43,6 +43,22 @@ enum SimDaemon {
             )
         }
         return failures == 0 ? ExitCode.success : 1
+    }
+
+    private static func run(_ seed: UInt64, _ options: SimOptions) async throws -> DaemonRun.Report
+    {
+        let trace: (@Sendable (String) -> Void)? =
+            options.replay == nil ? nil : { @Sendable in print($0) }
+        guard !options.runsOffice else {
+            return try await OfficeRun(seed: seed, policy: policy(of: options)).run(trace: trace)
+        }
+        return try await DaemonRun(
+            seed: seed,
+            nodes: options.nodes,
+            duration: options.time,
+            policy: policy(of: options)
+        )
+        .run(trace: trace)
     }
 
     private static func policy(of options: SimOptions) -> Huddle.PartitionPolicy? {
@@ -72,7 +88,7 @@ enum SimDaemon {
               seed \(report.seed) breaks the invariant: \(rule)
               seen: \(detail)
               commit: \(SourceCommit.name)
-              replay it: huddle sim --replay \(report.seed)\(nodes)\(time)\(policy) --layer daemon
+              replay it: huddle sim --replay \(report.seed)\(nodes)\(time)\(policy) --layer \(options.runsOffice ? "office" : "daemon")
             """
     }
 

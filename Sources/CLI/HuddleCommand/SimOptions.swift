@@ -25,6 +25,8 @@ struct SimOptions: Sendable {
     let layer: SimulatedLayer
     /// Whether whole daemons run, rather than one of the protocol's layers.
     let runsDaemons: Bool
+    /// Whether those daemons go through an office's week.
+    let runsOffice: Bool
     let jobs: Int
     let isJSON: Bool
     let isLong: Bool
@@ -55,10 +57,11 @@ struct SimOptions: Sendable {
             "survivor": .majority(survivor: .seconds(5)),
         ]
         policy = try invocation.choice("--policy") { policies[$0] }
-        runsDaemons = invocation.value("--layer")?.lowercased() == "daemon"
+        runsOffice = invocation.value("--layer")?.lowercased() == "office"
+        runsDaemons = runsOffice || invocation.value("--layer")?.lowercased() == "daemon"
         layer =
             try invocation.choice("--layer") {
-                $0 == "daemon" ? .engine : SimulatedLayer(rawValue: $0)
+                ["daemon", "office"].contains($0) ? .engine : SimulatedLayer(rawValue: $0)
             }
             ?? Self.defaultLayer
         jobs = try invocation.number("--jobs", in: 1...256) ?? Parallel.cores

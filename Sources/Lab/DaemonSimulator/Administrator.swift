@@ -26,10 +26,12 @@ final class Administrator {
     func join(_ machine: Machine) -> Bool {
         guard machine.standing == .outside else { return true }
         guard machine.isResponsive, joins[machine.index]?.isClosed != false,
-            let inviter = ledger.pick(machines.filter { $0.stay != nil })?.connect("invite")
+            let inviter = ledger.pick(machines.filter { $0.stay != nil && !$0.isTemporary })?
+                .connect("invite")
         else { return false }
         joins[machine.index] = inviter
-        inviter.ask("invite.open", ["seconds": 30]) { [weak self, unowned inviter] answer in
+        inviter.ask("invite.open", ["seconds": 30, "temporary": .bool(machine.isTemporary)]) {
+            [weak self, unowned inviter] answer in
             inviter.close()
             guard let link = try? answer.get()["link"], let guest = machine.connect("join") else {
                 return

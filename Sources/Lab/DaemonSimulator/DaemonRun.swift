@@ -8,7 +8,8 @@ import MeshWire
 /// packets, and members are partitioned, paused, killed or stopped for up to 42 s. They leave or are
 /// removed and join again, lose power together, or never return; if that costs the room its primary
 /// side, a person adopts one. In one seed in four, a member is up to 2.4 s away. One room in five has the
-/// `majority` policy, unless a policy is given. The ledger checks these rules:
+/// `majority` policy, unless a policy is given. Two rooms in five have servers, whose roles change at
+/// restarts, and one in five stays at feature level 0 until its founder restarts. The ledger checks these rules:
 ///
 /// - Order: the messages, chat lines, writes and fault rules of one connection take effect in their
 ///   order, and at most once.
@@ -61,20 +62,18 @@ package struct DaemonRun: Sendable {
     package func run(trace: (@Sendable (String) -> Void)? = nil) async throws -> Report {
         try await Cluster.with(seed: seed, nodes: nodes, trace: trace) { cluster in
             try await play(cluster)
-            return Report(
-                seed: seed,
-                nodes: cluster.machines.count,
-                simulated: cluster.ledger.now,
-                trace: cluster.simulation.fingerprint,
-                checks: cluster.ledger.checks,
-                violation: cluster.ledger.violation.map { ($0.rule.rawValue, $0.detail) }
-            )
+            return cluster.report
         }
     }
 
     private func play(_ cluster: Cluster) async throws {
         let (machines, ledger): ([Machine], Ledger) = (cluster.machines, cluster.ledger)
-        cluster.faults.impairLinks()
+        cluster.faults.impairLinks(delay: 0.001...0.03, losses: [0, 0, 0.02, 0.1])
+        cluster.faults.changesRoles = ledger.happens(0.4)
+        for machine in machines where cluster.faults.changesRoles {
+            machine.isServer = ledger.happens(0.5)
+        }
+        machines[0].holdsLevelZero = ledger.happens(0.2)
         let drawn: PartitionPolicy = ledger.happens(0.2) ? .majority(survivor: nil) : .available
         try await cluster.formRoom(policy: policy ?? drawn)
         let hasDistantMember: Bool = ledger.happens(0.25)
@@ -93,15 +92,6 @@ package struct DaemonRun: Sendable {
             return true
         }
         ledger.require(hasRecovered, .noSharedFate, "a member has not returned to the room")
-        try await cluster.run(for: Self.recovery)
-        try await cluster.run(for: .seconds(240)) { cluster.workloads.allSatisfy(\.isSettled) }
-        for workload in cluster.workloads { workload.askLastQuestions() }
-        // A replay shows these.
-        for machine in machines {
-            for question in ["status", "peers"] { machine.connect("last")?.ask(question) }
-        }
-        try await cluster.run(for: .seconds(1))
-        for workload in cluster.workloads { workload.finish() }
-        for machine in machines { machine.finish() }
+        try await cluster.finish(after: Self.recovery)
     }
 }

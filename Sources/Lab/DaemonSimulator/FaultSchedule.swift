@@ -8,6 +8,8 @@ final class FaultSchedule {
     private enum Repair { case heal, restart, rejoin }
 
     let administrator: Administrator
+    /// Whether a restart may make a server of a machine, or undo that.
+    var changesRoles: Bool = false
 
     private let machines: [Machine]
     private let network: SimulatedNetwork
@@ -26,11 +28,11 @@ final class FaultSchedule {
         nextFault = ledger.now + ledger.seconds(1...interval)
     }
 
-    /// Gives all links a short delay, and perhaps loss.
-    func impairLinks() {
+    /// Gives all links one of these delays in seconds, and one of these rates of loss.
+    func impairLinks(delay: ClosedRange<Double>, losses: [Double]) {
         var conditions: LinkConditions = LinkConditions()
-        conditions.delay = ledger.seconds(0.001...0.03)
-        if let loss = ledger.pick([0, 0, 0.02, 0.1]), loss > 0 {
+        conditions.delay = ledger.seconds(delay)
+        if let loss = ledger.pick(losses), loss > 0 {
             conditions.loss = .independent(loss)
         }
         network.set(conditions)
@@ -123,7 +125,15 @@ final class FaultSchedule {
         case .heal:
             ledger.note("\(machine.name) is reconnected")
             updatePartition(without: machine)
-        case .restart: try await machine.start()
+        case .restart:
+            machine.holdsLevelZero = false
+            if changesRoles, ledger.happens(0.3) { machine.isServer.toggle() }
+            try await machine.start()
+        case .rejoin where machine.holdsLevelZero:
+            // Without this member the room's level may have risen, so it is upgraded first.
+            await machine.stop(.kill)
+            _ = try await perform(.restart, on: machine)
+            return false
         case .rejoin: return administrator.join(machine)
         }
         return true

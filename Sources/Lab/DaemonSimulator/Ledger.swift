@@ -11,6 +11,8 @@ final class Ledger {
         case noSharedFate = "an absent member halts nobody else"
         case locks = "a lock has one holder at a time, in order and with growing tokens"
         case presence = "an ephemeral value lasts as long as its owner"
+        case quorum = "locks and writes work while most servers are up"
+        case expiry = "a temporary member expires"
     }
 
     var random: SeededGenerator

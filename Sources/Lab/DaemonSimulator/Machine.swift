@@ -50,12 +50,17 @@ final class Machine {
     private(set) var standing: Standing = .outside
     /// Whether a member has ever tried to remove it; the removal may reach it at any later time.
     private(set) var wasRemoved: Bool = false
-    /// From when on no fault concerns it.
-    private(set) var calmFrom: Duration = .zero
+    /// When the last fault that concerns it ends.
+    private(set) var disturbedUntil: Duration = .seconds(-15)
+    /// How its next process starts.
+    var isServer: Bool = false
+    var holdsLevelZero: Bool = false
+    /// Whether it joins by a temporary invitation.
+    var isTemporary: Bool = false
 
     private let simulation: Simulation
     private let ledger: Ledger
-    private let disk: MemoryDisk = MemoryDisk(isDurable: true)
+    private var disk: MemoryDisk = MemoryDisk(isDurable: true)
     private var process: (host: SimulatedHost, daemon: Daemon)?
     private var incarnation: Int = 0
     private var programs: [Program] = []
@@ -64,13 +69,15 @@ final class Machine {
     /// The list of transfers as a kill has left it.
     private var transfersAtKill: Data??
 
-    init(index: Int, below root: URL, in simulation: Simulation, ledger: Ledger) {
+    init(index: Int, name: String, below root: URL, in simulation: Simulation, ledger: Ledger) {
         (self.index, self.simulation, self.ledger) = (index, simulation, ledger)
-        name = ["ada", "bob", "cy", "dee"][index]
+        self.name = name
         folder = root.appending(path: name)
     }
 
     var node: Node? { process?.host.node }
+    /// From when on it has recovered from all faults.
+    var calmFrom: Duration { disturbedUntil + .seconds(15) }
     var downloads: URL { folder.appending(path: "downloads") }
     /// Whether its programs can talk to a daemon now.
     var isResponsive: Bool { process != nil && ledger.now > pausedUntil }
@@ -91,6 +98,8 @@ final class Machine {
         var configuration: NodeConfiguration = NodeConfiguration(name: name, places: places)
         configuration.servesClients = true
         configuration.remembersOffers = true
+        configuration.isServer = isServer
+        configuration.featureLevel = holdsLevelZero ? 0 : nil
         let host: SimulatedHost = try await SimulatedHost(
             configuration,
             index: index,
@@ -131,6 +140,14 @@ final class Machine {
         standing = .lost
     }
 
+    /// Ends the process, and gives the next one a new key and an empty disk.
+    func replace(after end: End) async {
+        await stop(end)
+        disk = MemoryDisk(isDurable: true)
+        transfersAtKill = .some(nil)
+        standing = .outside
+    }
+
     /// Freezes the process, as a suspended laptop is.
     func pause(for duration: Duration) {
         ledger.note("\(name) is paused for \(duration)")
@@ -139,9 +156,9 @@ final class Machine {
         disturb(for: duration)
     }
 
-    /// Records that a fault concerns it for some time, and that it needs a while to recover.
+    /// Records that a fault concerns it for some time.
     func disturb(for duration: Duration) {
-        calmFrom = max(calmFrom, ledger.now + duration + .seconds(15))
+        disturbedUntil = max(disturbedUntil, ledger.now + duration)
     }
 
     func leaveRoom() {

@@ -738,8 +738,8 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--layer",
                 "LAYER",
-                "engine, consensus, transport or daemon (default: engine)",
-                choices: ["engine", "consensus", "transport", "daemon"]
+                "consensus, transport, daemon or office (default: engine)",
+                choices: ["engine", "consensus", "transport", "daemon", "office"]
             ),
             .value("--shrink", "TIME", "time limit for minimizing a failure (default: 60s)"),
             .flag("--long", "with --scenario: include a folder's long scenarios"),
