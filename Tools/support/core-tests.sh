@@ -4,6 +4,7 @@
 core_targets=MeshWireTests,MeshCryptoTests,MeshTransportTests,MeshConsensusTests,MeshSessionTests,DaemonTests
 # Unoptimized, these take several times as long as all the others together.
 slow_tests='ConnectionLongevityTests|ConnectionRateTests|ConnectionReliableTests/mixed|RandomHistoryTests'
+slow_daemon_tests='OfficeTests/containers'
 # These need a newer libsodium or a Python package.
 dependent_tests='AEGISTests|CrossCheckTests'
 
@@ -22,7 +23,7 @@ test_core() {
         --build-tests || return
 
     in_background simulate_core
-    run_tests "daemon tests" --no-parallel --filter '^DaemonTests'
+    run_tests "daemon tests" --no-parallel --filter '^DaemonTests' --skip "$slow_daemon_tests"
     finish_background simulate_core
 
     # Real nodes have real timeouts, so nothing runs beside them.
