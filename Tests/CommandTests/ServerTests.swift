@@ -36,16 +36,38 @@ struct ServerTests {
         let room = try Household(["ada"])
         let container = try Home()
         defer { container.remove() }
-        let code = try room[0].shell("huddle invite --temporary --uses 2 --code")
+        let code = try room[0].shell("huddle invite --temporary --uses 3 --code")
         try container.shell("echo '\(code)' >link")
         for _ in 0..<2 {
             try container.shell("huddle up --detach --loopback --name web --join-file link")
             try container.shell("huddle values set k v; huddle chat hello")
             try room[0].eventually("huddle status | grep 'web .* temporary'")
-            try container.shell(
-                "huddle down; [ -z \"$(find state -name '*.room' -o -name '*.db')\" ]"
-            )
+            #expect(try container.run("down").output.contains("huddle up --join-file"))
+            try container.shell("[ -z \"$(find state -name '*.room' -o -name '*.db')\" ]")
             try room[0].eventually("huddle peers | grep 'no peers'")
         }
+        let refusal = try container.shell(
+            "huddle up --detach --loopback --server --join-file link 2>&1 || echo \"exit $?\""
+        )
+        #expect(refusal.contains("invitation needs --no-server") && refusal.contains("exit 2"))
+    }
+
+    @Test("a lock's timeout holds while the node is still looking for its inviter")
+    func lockWhileJoining() throws {
+        let room = try Household(["ada"])
+        let container = try Home()
+        defer { container.remove() }
+        let link = try room[0].shell("huddle invite --link; huddle down >/dev/null")
+        try container.shell("echo '\(link)' >link")
+        let errors = try container.shell(
+            """
+            huddle up --loopback --join-file link >/dev/null 2>&1 &
+            until huddle status >/dev/null 2>&1 || ! kill -0 $!; do sleep 0.05; done
+            huddle lock job --timeout 100ms -- true 2>&1 || true
+            kill $! || true
+            wait
+            """
+        )
+        #expect(errors.contains("the node is in no room yet") && !errors.contains("adopt"))
     }
 }

@@ -41,11 +41,11 @@ extension HuddleError {
                 have < need ? "\(have) of \(need) required" : "they have not formed a majority yet"
             self.init(
                 .suspended,
-                "too few room members are reachable: \(reason)",
-                hint: "reconnect the members that were running last, or call Room.adoptPrimary() "
-                    + "if they are gone for good",
+                "too few room members with a vote are reachable: \(reason)",
+                hint: "reconnect the servers, or else the members that were running last; call "
+                    + "Room.adoptPrimary() if they are gone for good",
                 commandHint:
-                    "start or reconnect the members that were running last; if they are gone "
+                    "start or reconnect the members that 'huddle status' waits for; if they are gone "
                     + "for good, or had no stored state, run 'huddle adopt'"
             )
         case .refused(.notPrimary):

@@ -5,6 +5,9 @@ import MeshWire
 
 // What several services ask of their node.
 extension Node {
+    /// Whether this node came into its room by a temporary invitation.
+    package var isTemporaryMember: Bool { members.contains { $0.isLocal && $0.isTemporary } }
+
     /// Waits on the node's clock, which is virtual in a simulation; throws if the task is cancelled.
     nonisolated func pause(for duration: Duration) async throws(CancellationError) {
         await sleep(for: duration)

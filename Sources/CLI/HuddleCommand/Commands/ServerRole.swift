@@ -49,6 +49,15 @@ struct ServerRole {
         }
     }
 
+    /// Throws if a server has joined by a temporary invitation, which gives it no vote.
+    func checkMembership(of node: Node) async throws(Failure) {
+        guard isServer, await node.isTemporaryMember else { return }
+        throw .usage(
+            "a server must store the room, so a temporary invitation needs --no-server",
+            command: "up"
+        )
+    }
+
     /// Throws if a running node does not have the role that the command asks for.
     func check(against status: Status) throws(Failure) {
         guard isRequested, isServer != (status.node.isServer == true) else { return }

@@ -86,6 +86,11 @@ enum DownCommand {
         let answer: Shutdown = try reply.decode()
         let brings = answer.resumes == nil ? "it" : "it and resume its room"
         var text = "the node has stopped; run 'huddle up' to restart \(brings)"
+        if answer.wasTemporary == true {
+            text =
+                "the node has stopped, and is no longer a member; to return to the room, run "
+                + "'huddle up --join-file FILE' with an invitation"
+        }
         if answer.losesValues { text += lossWarning }
         Terminal.print(invocation.wantsJSON ? reply.json : text)
         return ExitCode.success

@@ -152,6 +152,7 @@ enum UpCommand {
             server = try ControlServer(node: node, path: path, configuration: services)
             try await server.start()
             greeting = try await enterRoom(invocation, node, at: network.addresses)
+            try await role.checkMembership(of: node)
             greeting.waitingFor = network.missing.isEmpty ? nil : network.missing
             network.dialWhenResolved(with: node)
             await node.finishSaving()

@@ -61,10 +61,18 @@ struct LockWaiter {
         }
     }
 
-    /// Throws if the node does not answer although the timeout has passed.
+    /// Throws if the timeout has passed, and the node does not answer or is still entering its room.
     private mutating func explainWait() throws(Failure) {
-        do {
+        do throws(Failure) {
             let status: Status = try invocation.ask(.status, within: .seconds(2)).decode()
+            guard status.room?.phase == .joined else {
+                notify("waiting for the node to enter its room")
+                throw Failure(
+                    "timedOut",
+                    "the lock was not granted in time, because the node is in no room yet",
+                    hint: "see 'huddle status'"
+                )
+            }
             if status.room?.isPrimary != true {
                 notify(
                     "waiting for the room's primary side; if its members are gone for good, run 'huddle adopt'"

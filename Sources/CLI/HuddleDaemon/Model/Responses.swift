@@ -45,6 +45,8 @@ package struct Shutdown: Codable, Sendable {
     package let pid: Int32
     @Nullable package var resumes: String?
     package let losesValues: Bool
+    /// Present if the node was a temporary member, which needs its invitation again.
+    package var wasTemporary: Bool?
 }
 
 /// The response to `room.create` and `room.join`.

@@ -151,9 +151,20 @@ package struct Status: Codable, Sendable {
     package var warnings: [(message: String, fix: String)] {
         (storeFailure.map { [Self.warning(storeFailure: $0)] } ?? [])
             + (isStale == true ? [Self.staleWarning] : [])
+            + (isTemporaryServer ? [Self.temporaryServerWarning] : [])
             + (isCloned == true
                 ? [("another machine uses this node's identity", NodeLog.cloneAdvice)] : [])
     }
+
+    private var isTemporaryServer: Bool {
+        node.isServer == true
+            && room?.members?.contains { $0.isLocal && $0.isTemporary == true } == true
+    }
+
+    private static let temporaryServerWarning: (message: String, fix: String) = (
+        "this node was started as a server, but a temporary member has no vote",
+        "run 'huddle leave', and join by an invitation that is not temporary"
+    )
 
     private static let staleWarning: (message: String, fix: String) = (
         "this node's stored state may be outdated, as after restoring a backup, so its vote counts only if all members are present",

@@ -171,7 +171,8 @@ actor RoomService: LoopActor {
         return Shutdown(
             pid: ProcessInfo.processInfo.processIdentifier,
             resumes: room,
-            losesValues: await holdsValuesAlone(isLeaving: false) && !isStored
+            losesValues: await holdsValuesAlone(isLeaving: false) && !isStored,
+            wasTemporary: await node.isTemporaryMember ? true : nil
         )
     }
 
