@@ -50,6 +50,21 @@ def test_everything_but_a_lock_returns_without_a_call(mesh, how, policy):
     mesh.wait_until(lambda: not ada.values.get("p/kept"))
 
 
+def test_a_descriptor_is_quiet_during_an_outage(mesh):
+    ada, = mesh.start("ada")
+    with huddle.connect(ada.path, reconnect=True) as node, node.subscribe("c") as inbox:
+        descriptor = inbox.fileno()
+        # The reconnecting thread holds such a reference until it has returned from `poll`.
+        reference = os.dup(inbox._inbox.feed.connection.fileno())
+        try:
+            ada.kill()
+            for _ in range(2):
+                pytest.raises(huddle.Timeout, inbox.receive, 0)
+                assert not select.select([descriptor], [], [], 0)[0]
+        finally:
+            os.close(reference)
+
+
 def test_an_uncertain_write_is_not_repeated(mesh):
     ada, _, cy = mesh.start("ada", "bob", "cy", policy="majority")
     with huddle.connect(cy.path, reconnect=True) as node, ThreadPoolExecutor() as pool:

@@ -29,6 +29,12 @@ class Selector:
         else:
             self.epoll.register(connection, select.EPOLLIN)
 
+    def forget(self, connection: Connection) -> None:
+        """Closing is not enough: epoll reports a socket for as long as another thread is polling it."""
+        # Another thread may have closed the connection, or an earlier call has.
+        with suppress(OSError, ValueError):
+            self.epoll.unregister(connection)
+
     def ring(self) -> None:
         with suppress(BlockingIOError):
             os.write(self._bell, b"!")
@@ -81,6 +87,8 @@ class Feed:
         if not self._restorer or not isinstance(end, Disconnected):
             self.close()
             raise end
+        for selector in self._selectors:
+            selector.forget(self.connection)
         self.connection.close()
         return await self._restorer.successor(self._driver, self.connection, deadline)
 
