@@ -176,7 +176,7 @@ struct Proposal: Sendable {
         if isPrimary, let servers, servers.hasServers {
             reservations.absentServers = servers.absent
         }
-        if context.log.level >= .one {
+        if context.level >= .one {
             let seniority: Seniority = Seniority(after: old)
             ranked = seniority.ranked(ranked)
             reservations.ranks = seniority.reserved(without: ranked, retired: context.retired)
@@ -212,7 +212,7 @@ struct Proposal: Sendable {
         _ context: Context
     ) -> ServerElection? {
         let former: [UInt64] = last?.hasServers == true ? last?.tags ?? [] : []
-        guard !former.isEmpty || context.log.level >= .one else { return nil }
+        guard !former.isEmpty || context.level >= .one else { return nil }
         let resigned: [ProcessID] = outside.filter { process in
             promises[process.tag].map { $0.ability != Member.serverAbility } == true
         }
