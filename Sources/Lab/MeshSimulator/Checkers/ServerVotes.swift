@@ -6,6 +6,8 @@ struct ServerVotes {
     static let invariant: String = "only servers vote, and each keeps its vote while it is away"
 
     private var servers: Set<ProcessID> = []
+    /// The processes that are leaving for good, which a new view may already list in another role.
+    private var resigning: Set<ProcessID> = []
     /// The newest committed primary view that had servers, and their votes.
     private var newest: (epoch: Epoch, votes: [UInt64])?
     /// Whether a server may have lost its vote for a reason: a new role, a departure or a removal.
@@ -13,12 +15,16 @@ struct ServerVotes {
 
     mutating func noteServer(_ process: ProcessID) { servers.insert(process) }
 
+    mutating func noteResignation(of process: ProcessID) { resigning.insert(process) }
+
     mutating func allowShrinking() { mayShrink = true }
 
     /// Checks a view that is known to have committed.
     mutating func check(_ view: View) throws(Violation) {
         guard view.primary, !view.forced, view.epoch > newest?.epoch ?? .zero else { return }
-        let present: [ProcessID] = view.members.map(\.process).filter(servers.contains)
+        let present: [ProcessID] = view.members.map(\.process).filter {
+            servers.contains($0) && (view.isVoter($0) || !resigning.contains($0))
+        }
         let votes: [UInt64] = view.voters + view.absentServers
         if view.hasServers, view.voters != present.map(\.voter) {
             throw Violation(Self.invariant, "the voters of \(view.epoch) are not its servers")

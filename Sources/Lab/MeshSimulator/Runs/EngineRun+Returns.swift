@@ -13,6 +13,7 @@ extension EngineRun {
         // The others refuse the node from now on, even if it crashes before it has left.
         outcasts.insert(index)
         levels.noteDeparture(of: index)
+        if let process = world.nodes[index].process { votes.noteResignation(of: process.process) }
         returning.willQuit(life(index), from: world.nodes[index].process?.status.view)
         try leave(index)
     }
