@@ -58,7 +58,7 @@ struct JoinSearch: Sendable {
         return .incompatible(theirs: otherVersion)
     }
 
-    /// Returns whether the node has a room's state, and so must resume it instead of joining anew.
+    /// Returns whether the node has a room's state, and so must resume it instead of joining as a newcomer.
     func hasStored(_ room: RoomID) -> Bool { storedRooms.contains(room) }
 
     func isAnswered(_ endpoint: borrowing Endpoint) -> Bool {

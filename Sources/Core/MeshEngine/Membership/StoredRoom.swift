@@ -87,7 +87,7 @@ package struct StoredRoom: Sendable {
         merged.roster = granted.roster
         if let known = record.roster { merged.roster?.merge(known) }
         try merged.roster?.merge(removals: encodedRemovals)
-        // Demanding the placeholder would get the node refused; the stored state has the real policy.
+        // Leaving has reset the record's policy, and the room would refuse a node that demands that one.
         if standing == .left { merged.policy = nil }
         return merged
     }

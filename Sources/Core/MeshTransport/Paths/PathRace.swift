@@ -19,7 +19,7 @@ struct PathRace {
     /// With growing pauses they span a minute, as long as a switch may take to open a port.
     private static let rounds: Int = 10
     private static let pause: Duration = .milliseconds(500)
-    /// A smaller gain is not worth measuring the path's capacity anew.
+    /// A smaller gain is not worth measuring the path's capacity again.
     private static let margin: Duration = .microseconds(500)
 
     private(set) var nextRound: Instant

@@ -36,7 +36,7 @@ extension EngineRun {
 
     /// Checks that the founder precedes all members of its ability, however often it has restarted.
     func checkFounderRank() throws(Violation) {
-        // Level 0 has no lasting ranks, and a member that was out for good starts anew.
+        // Level 0 has no lasting ranks, and a member that was out for good gets a new one.
         guard swarm.oldNode == nil, outcasts.isEmpty, returning.inviters.isEmpty,
             let members = leader?.view?.members,
             let founder = members.first(where: { $0.process.voter == founderVote }),
