@@ -161,3 +161,30 @@ def test_only_a_room_at_level_0_admits_the_released_program(tmp_path, level):
         else:
             with pytest.raises(huddle.HuddleError, match=r"needs Huddle 1\.1"):
                 mesh.start("cy")
+
+
+def test_a_server_votes_alone_only_after_the_released_program_is_upgraded(tmp_path):
+    installations = Installations(tmp_path)
+    installations.install("bob", "released")
+    installations.install("cy", "current")
+    server = tmp_path / "huddle-ada"
+    server.write_text('#!/bin/sh\nexec "$HUDDLE_PROGRAM" "$@" --server\n')
+    server.chmod(0o755)
+    with cluster(installations.launcher) as mesh:
+        workload = Workload(mesh, "majority", tmp_path)
+        bob, ada, cy = mesh.start("bob", "ada", "cy", policy="majority")
+        workload.exchange(mesh.nodes)
+
+        # At level 0 every member votes, so the two others go on without the server.
+        ada.kill()
+        workload.exchange([bob, cy])
+        ada.restart()
+
+        upgrade_under_writes(mesh, workload, installations)
+        mesh.wait_until(lambda: workload.leader(mesh.nodes) is ada, "the server to lead", TIMEOUT)
+        workload.exchange(mesh.nodes)
+        ada.kill()
+        mesh.wait_until(lambda: cy.status()["room"].get("waitsFor", {}).get("areServers"),
+                        "the laptops to wait for the server", TIMEOUT)
+        ada.restart()
+        workload.exchange(mesh.nodes)
