@@ -142,6 +142,28 @@ struct OfficeTests {
         }
     }
 
+    @Test("no write is refused while laptops vanish in quick succession", arguments: [1, 3])
+    func departingLaptops(servers: Int) async throws {
+        let policy = PartitionPolicy.majority(survivor: nil)
+        try await Cluster.office(of: servers + 4, servers: servers, policy: policy) { cluster in
+            let writers = try [0, servers].map(cluster.program(on:))
+            var outcomes: [Bool] = []
+            for step in 0..<20 {
+                if step % 2 == 0, step < 6 {
+                    cluster.machines[servers + 1 + step / 2].pause(for: .seconds(30))
+                }
+                for writer in writers {
+                    writer.ask("values.set", ["key": "k", "value": "v"]) {
+                        outcomes.append((try? $0.get()) != nil)
+                    }
+                }
+                try await cluster.run(for: .milliseconds(100))
+            }
+            try await cluster.run(for: .seconds(2))
+            #expect(outcomes == Array(repeating: true, count: 40))
+        }
+    }
+
     @Test("after a power cut, a local read has the last value", arguments: 0...2)
     func powerCut(first: Int) async throws {
         try await Cluster.office(of: 3, policy: .majority(survivor: nil)) { cluster in

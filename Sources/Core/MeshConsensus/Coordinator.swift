@@ -493,6 +493,7 @@ struct Coordinator: Sendable {
             relays.consider(process, for: answer.target, isElecting: election.isRunning, &context)
         case .heartbeat(let beat) where isFromLeader && beat.hasQuorum && !joiner.hasContacts:
             quorum.recordQuorum(now: context.now)
+        case .heartbeat(let beat) where isFromLeader: quorum.recordLeaderPromise(beat.promised)
         case .heartbeatAnswer(let answer) where context.isLeading: election.observe(answer.promised)
         default: break
         }

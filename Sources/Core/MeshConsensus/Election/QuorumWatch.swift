@@ -6,6 +6,8 @@ struct QuorumWatch: Sendable {
 
     /// When a quorum last stood behind the leader; `nil` once a later view is known to have one.
     private var quorumAt: Instant?
+    /// The last promise that the leader has announced.
+    private var leaderPromise: Epoch = .zero
     /// When a suspended process starts a branch; `nil` if it never does.
     private var survivorAt: Instant?
     /// The time in which to repeat an adoption whose election was cancelled, as by a catch-up.
@@ -29,6 +31,8 @@ struct QuorumWatch: Sendable {
     mutating func recordFork() { isForked = true }
 
     mutating func recordQuorum(now: Instant) { quorumAt = now }
+
+    mutating func recordLeaderPromise(_ epoch: Epoch) { leaderPromise = epoch }
 
     mutating func forgetQuorum() { quorumAt = nil }
 
@@ -92,8 +96,18 @@ struct QuorumWatch: Sendable {
     /// Returns how long a quorum is assumed without news; a leader's word that it has none counts at once.
     private func timeout(_ context: Context) -> Duration {
         let times: DetectionTimes = context.detection
+        let base: Duration = times.heartbeat + context.peers.largestSlack * 3
+        // A leader reports no quorum while it collects promises, and may wait that long for a member
+        // without a vote. Laptops that leave must not make a room with servers refuse writes.
+        if context.view?.hasServers == true, isLeaderProposing(context) {
+            return base + times.longest + Timeout.slowVote
+        }
         let isInformed: Bool = context.isLeading || !context.peers.leaderHasQuorum
-        return times.heartbeat + context.peers.largestSlack * 3
-            + (isInformed ? .zero : times.longest)
+        return base + (isInformed ? .zero : times.longest)
+    }
+
+    private func isLeaderProposing(_ context: Context) -> Bool {
+        let promised: Epoch = max(leaderPromise, context.log.promised)
+        return promised > context.log.epoch && promised.proposer == context.log.epoch.proposer
     }
 }
