@@ -51,6 +51,7 @@ struct QuorumWatch: Sendable {
     func deadline(promisedAt: Instant, _ context: Context) -> Instant {
         guard context.log.needsMajority else { return .distantFuture }
         switch context.role {
+        case .leader where context.isSolitary: return .distantFuture
         case .member, .leader: return quorumAt.map { ($0 + timeout(context)).next } ?? context.now
         case .joining, .left: return .distantFuture
         case .suspended:

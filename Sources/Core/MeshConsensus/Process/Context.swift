@@ -48,6 +48,11 @@ struct Context: Sendable {
         log.isViewCommitted && view?.primary == true && role != .suspended && log.isMember
     }
 
+    /// Whether this process is all of its view and has no connection, so that it needs no heartbeat.
+    var isSolitary: Bool {
+        view?.members.count == 1 && isLeading && !peers.all.contains(where: \.isReachable)
+    }
+
     /// Stops declaring this process a server, so that the view without it does not wait for it.
     mutating func resignAsServer() { ability = min(ability, Member.serverAbility - 1) }
 

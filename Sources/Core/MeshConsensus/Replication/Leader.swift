@@ -85,7 +85,7 @@ struct Leader: Sendable {
 
     func deadline(_ context: Context) -> Instant {
         let own: Instant = min(
-            nextHeartbeat.successors,
+            context.isSolitary ? .distantFuture : nextHeartbeat.successors,
             announcer.resendAt,
             commitHeldUntil ?? .distantFuture
         )
