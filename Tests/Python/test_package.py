@@ -201,3 +201,18 @@ def test_the_version_is_the_programs(mesh):
     ada, = mesh.start("ada")
     project = (ROOT / "Sources/Clients/python/pyproject.toml").read_text()
     assert f'version = "{ada.status()["node"]["version"]}"' in project
+
+
+def test_huddle_home_names_the_node(tmp_path, monkeypatch):
+    with Cluster() as mesh:
+        ada, = mesh.start("ada")
+        (tmp_path / "home/run/huddle").mkdir(parents=True)
+        (tmp_path / "home/run/huddle/node.sock").symlink_to(ada.path)
+        monkeypatch.chdir(tmp_path)
+        monkeypatch.delenv("HUDDLE_SOCKET", raising=False)
+        monkeypatch.setenv("HUDDLE_HOME", "home")
+        # A cluster's nodes keep their own folders.
+        bob, = mesh.start("bob")
+        assert bob.fingerprint != ada.fingerprint and not (tmp_path / "home/data").exists()
+        with huddle.connect() as node:
+            assert node.status()["node"]["name"] == "ada"

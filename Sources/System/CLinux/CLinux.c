@@ -924,6 +924,22 @@ int64_t linux_peer_user(int fd) {
     return result < 0 ? result : (int64_t)other.uid;
 }
 
+bool linux_peer_has_group(int fd, uint32_t group) {
+    struct ucred other;
+    if (peer(fd, &other) < 0) return false;
+    if (other.gid == group) return true;
+    // The first call fails, and says how much room the list needs.
+    socklen_t size = 0;
+    (void)getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &size);
+    gid_t *groups = size > 0 ? malloc(size) : NULL;
+    bool found = false;
+    if (groups && getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size) == 0) {
+        for (size_t index = 0; index < size / sizeof *groups; index++) found |= groups[index] == group;
+    }
+    free(groups);
+    return found;
+}
+
 int64_t linux_tcp_user(linux_address local, linux_address remote) {
     bool ipv6 = local.high != 0 || local.low >> 32 != 0xffff;
     struct {
@@ -1050,6 +1066,7 @@ static void decode_status(const struct stat *raw, linux_status *status) {
         .directory = S_ISDIR(raw->st_mode),
         .link = S_ISLNK(raw->st_mode),
         .owner = raw->st_uid,
+        .group = raw->st_gid,
         .mode = raw->st_mode & 07777,
         .byte_count = raw->st_size,
         .device = raw->st_dev,

@@ -1,6 +1,7 @@
 // What Swift cannot express of sd-bus: its table macros and its variadic functions.
 #pragma once
 #include <systemd/sd-bus.h>
+#include <systemd/sd-daemon.h>
 
 typedef struct {
     void *context;

@@ -280,3 +280,27 @@ func receiveError(_ socket: Int32, destination: inout linux_address, quote: inou
     let capacity: Int32 = Int32(quote.count)
     return unsafe linux_receive_error(socket, &destination, &quote, capacity)
 }
+
+/// `getgrnam_r`; returns `nil` if there is no such group.
+func groupID(named name: String) -> UInt32? {
+    var entry: group = unsafe group()
+    var found: UnsafeMutablePointer<group>?
+    // The buffer also takes the names of all members.
+    var buffer: [CChar] = Array(repeating: 0, count: 1 << 20)
+    guard unsafe getgrnam_r(name, &entry, &buffer, buffer.count, &found) == 0, unsafe found != nil
+    else { return nil }
+    return unsafe entry.gr_gid
+}
+
+/// The effective and the supplementary groups of this process.
+func currentGroups() -> [UInt32] {
+    var groups: [gid_t] = Array(repeating: 0, count: Int(max(getgroups(0, nil), 0)))
+    let count: Int32 = unsafe getgroups(Int32(groups.count), &groups)
+    return [getegid()] + groups.prefix(Int(max(count, 0)))
+}
+
+/// Gives a file to a group, with these permissions.
+func share(_ path: String, with group: LocalGroup, mode: UInt32) throws(SystemError) {
+    try checked("chown", unsafe chown(path, .max, group.id) < 0 ? -errno : 0)
+    try checked("chmod", unsafe chmod(path, mode) < 0 ? -errno : 0)
+}

@@ -28,8 +28,12 @@ package final class UnixConnection {
     private var exemptBytes: Int = 0
     private var isBroken = false
 
-    init(_ socket: consuming Descriptor) {
+    /// `false` if a listener has let the other end in only as a member of its group.
+    package let isOwner: Bool
+
+    init(_ socket: consuming Descriptor, isOwner: Bool = true) {
         self.socket = socket
+        self.isOwner = isOwner
     }
 
     /// Connects to the socket at `path`; see ``SystemError/isNobodyListening``.

@@ -34,10 +34,13 @@ extension UnixSocketError: CustomStringConvertible {
 
 /// A Unix stream socket that listens at a path (0600, in a directory of 0700).
 ///
-/// Only processes of the same user or of root are let in (`SO_PEERCRED`, `10-security.md` §9).
+/// Only processes of the same user or of root are let in (`SO_PEERCRED`). With a group, so are its
+/// members, and the modes are 0660 and 0750.
 package final class UnixListener {
     /// Where it listens.
     package let path: String
+    /// The group whose members may connect too.
+    package let group: LocalGroup?
     private let socket: Descriptor
     private var isOpen = true
     /// Device, inode: what ``close()`` may remove.
@@ -48,10 +51,11 @@ package final class UnixListener {
     /// Listens at `path`; makes its directory if need be and takes the place of a dead socket.
     ///
     /// Throws ``UnixSocketError/inUse(path:process:)`` if somebody answers there.
-    package init(path: String) throws(UnixSocketError) {
+    package init(path: String, group: LocalGroup? = nil) throws(UnixSocketError) {
         self.path = path
+        self.group = group
         do {
-            let directory = try Self.prepareDirectory(of: path)
+            let directory = try Self.prepareDirectory(of: path, for: group)
             // Two processes that find the same dead socket must not both remove it: the second
             // would remove the first one's. The lock ends with the descriptor, a moment later.
             try checked("flock", linux_lock_waiting(directory.number))
@@ -61,6 +65,7 @@ package final class UnixListener {
                 number = listenUnix(path)
             }
             socket = try Descriptor("bind", number)
+            if let group { try share(path, with: group, mode: 0o660) }
             let status = try status(path)
             identity = (status.device, status.inode)
         } catch let error as SystemError {
@@ -77,7 +82,10 @@ package final class UnixListener {
     }
 
     /// Makes the directory of `path` if need be, and opens it if it is this user's alone.
-    private static func prepareDirectory(of path: String) throws -> Descriptor {
+    private static func prepareDirectory(
+        of path: String,
+        for group: LocalGroup?
+    ) throws -> Descriptor {
         let slash = path.lastIndex(of: "/")
         let name = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
         let made = makeDirectory(name)
@@ -88,9 +96,11 @@ package final class UnixListener {
         }
         let directory = try Descriptor("open", openDirectory(name))
         let found = try status(directory.number)
-        guard found.owner == linux_effective_user(), found.mode & 0o077 == 0 else {
+        let forbidden: UInt32 = group == nil ? 0o077 : 0o027
+        guard found.owner == linux_effective_user(), found.mode & forbidden == 0 else {
             throw UnixSocketError.directoryNotPrivate(path: name)
         }
+        if let group { try share(name, with: group, mode: 0o750) }
         return directory
     }
 
@@ -127,11 +137,12 @@ package final class UnixListener {
             if -number == SystemError.Code.connectionAborted { continue }
             let connection = try Descriptor("accept4", number)
             let user = linux_peer_user(connection.number)
-            guard user == Int64(linux_effective_user()) || user == 0 else {
+            let isOwner: Bool = user == Int64(linux_effective_user()) || user == 0
+            guard isOwner || group.map({ linux_peer_has_group(number, $0.id) }) == true else {
                 refused += 1
                 continue
             }
-            return UnixConnection(connection)
+            return UnixConnection(connection, isOwner: isOwner)
         }
     }
 

@@ -2,7 +2,9 @@ import CLinux
 
 /// Where the files of this user are, by the XDG base directory specification.
 ///
-/// A variable that is empty or no absolute path is ignored, as the specification demands. Nothing is
+/// `HUDDLE_HOME` replaces them all with `data/huddle`, `state/huddle` and so on below it.
+///
+/// An XDG variable that is empty or no absolute path is ignored, as the specification demands. Nothing is
 /// made here: who writes makes its directory (0700).
 package struct Directories: Hashable, Sendable {
     /// `$XDG_CONFIG_HOME/huddle`, else `~/.config/huddle`.
@@ -16,14 +18,33 @@ package struct Directories: Hashable, Sendable {
     /// `$XDG_RUNTIME_DIR/huddle`, else `/run/user/UID/huddle` if there is one, else `/tmp/huddle-UID`.
     package var runtime: String
 
-    /// The directories this process's environment names; `nil` if it names no home where one is
+    /// The absolute path that `HUDDLE_HOME` names, if it is set.
+    package static var nodeHome: String? {
+        environmentVariable("HUDDLE_HOME").map { path in
+            let current: FilePath? = try? FilePath(".").resolved()
+            return ((current ?? FilePath(".")) / FilePath(path)).description
+        }
+    }
+
+    /// `HOME`, or else the home of the account.
+    package static var userHome: String? {
+        environmentVariable("HOME").flatMap { $0.hasPrefix("/") ? $0 : nil } ?? accountHome()
+    }
+
+    /// The directories this process's environment names; `nil` if the account has no home where one is
     /// needed.
     package init?() {
         let user = linux_effective_user()
         self.init(
             user: user,
             hasRuntimeDirectory: Self.isOwn("/run/user/\(user)", user),
-            variable: { environmentVariable($0) }
+            variable: { name in
+                switch name {
+                case "HUDDLE_HOME": Self.nodeHome
+                case "HOME": Self.userHome
+                default: environmentVariable(name)
+                }
+            }
         )
     }
 
@@ -36,19 +57,23 @@ package struct Directories: Hashable, Sendable {
         func absolute(_ name: String) -> String? {
             variable(name).flatMap { $0.hasPrefix("/") ? $0 : nil }
         }
-        func base(_ name: String, _ fallback: String) -> String? {
-            (absolute(name) ?? absolute("HOME").map { "\($0)/\(fallback)" }).map { "\($0)/huddle" }
+        let home: String? = variable("HUDDLE_HOME")
+        func base(_ kind: String, _ fallback: String) -> String? {
+            let folder: String? =
+                home.map { "\($0)/\(kind)" } ?? absolute("XDG_\(kind.uppercased())_HOME")
+                ?? absolute("HOME").map { "\($0)/\(fallback)" }
+            return folder.map { "\($0)/huddle" }
         }
-        guard let config = base("XDG_CONFIG_HOME", ".config"),
-            let data = base("XDG_DATA_HOME", ".local/share"),
-            let state = base("XDG_STATE_HOME", ".local/state"),
-            let cache = base("XDG_CACHE_HOME", ".cache")
+        guard let data = base("data", ".local/share"), let state = base("state", ".local/state"),
+            let cache = base("cache", ".cache")
         else { return nil }
-        self.config = config
+        config = base("config", ".config") ?? data
         self.data = data
         self.state = state
         self.cache = cache
-        let given = absolute("XDG_RUNTIME_DIR") ?? (hasRuntimeDirectory ? "/run/user/\(user)" : nil)
+        let given =
+            home.map { "\($0)/run" } ?? absolute("XDG_RUNTIME_DIR")
+            ?? (hasRuntimeDirectory ? "/run/user/\(user)" : nil)
         runtime = given.map { "\($0)/huddle" } ?? "/tmp/huddle-\(user)"
     }
 

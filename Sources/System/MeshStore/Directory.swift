@@ -92,6 +92,9 @@ struct Directory: ~Copyable {
         return true
     }
 
+    /// Makes the removals so far durable.
+    func sync() throws(FileError) { try checked("fsync", path, linux_sync(descriptor.number)) }
+
     /// The names of what is in it, sorted.
     func names() throws(FileError) -> [String] {
         try FileCalls.list(descriptor)

@@ -22,6 +22,21 @@ func environmentVariable(_ name: String) -> String? {
     return text.isEmpty ? nil : text
 }
 
+/// The home that the user database has for this process's account.
+func accountHome() -> String? {
+    var entry: passwd = unsafe passwd()
+    var found: UnsafeMutablePointer<passwd>?
+    // The entry points into the buffer, so its text is copied before the buffer goes.
+    return unsafe withUnsafeTemporaryAllocation(of: CChar.self, capacity: 16_384) { buffer in
+        guard let start = buffer.baseAddress,
+            unsafe getpwuid_r(geteuid(), &entry, start, buffer.count, &found) == 0,
+            unsafe found != nil, let home = unsafe entry.pw_dir
+        else { return nil }
+        let path: String = unsafe String(cString: home)
+        return path.hasPrefix("/") ? path : nil
+    }
+}
+
 /// An open file or directory with one owner; closed when it dies.
 struct FileDescriptor: ~Copyable, Sendable {
     let number: Int32

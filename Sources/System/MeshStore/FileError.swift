@@ -22,6 +22,11 @@ extension FileError: CustomStringConvertible {
 }
 
 extension FileError {
+    /// What the system says, without the call and the path.
+    package var reason: String { errorText(code) }
+
+    package var isMissingFile: Bool { code == Code.noEntry }
+
     /// The few values of `errno` this module tells apart (asm-generic/errno.h).
     enum Code {
         static let noEntry: Int32 = 2

@@ -10,4 +10,12 @@ package enum PrivateFile {
     ) throws(FileError) {
         try Directory(folder).write(bytes.raw, to: name, replace: true)
     }
+
+    /// Deletes a file durably, if it exists.
+    package static func remove(_ name: String, in folder: String) throws(FileError) {
+        guard fileStatus(at: "\(folder)/\(name)") != nil else { return }
+        let directory: Directory = try Directory(folder)
+        try directory.remove(name)
+        try directory.sync()
+    }
 }

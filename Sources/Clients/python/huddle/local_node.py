@@ -31,6 +31,7 @@ class LocalNode(Node):
         #: The variables with which a program of the test, or `huddle`, finds this node.
         self.environment = {**os.environ, "HUDDLE_SOCKET": str(home / "node.sock"), "HUDDLE_NODE": name}
         self._own_environment = {**self.environment, **folders, "HOME": str(home)}
+        self._own_environment.pop("HUDDLE_HOME", None)
         self._spawn, self._command = spawn, command
         #: The cluster's faults for this node, and the requests that a paused process has yet to get.
         self._conditions = ""

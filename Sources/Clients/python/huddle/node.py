@@ -139,7 +139,7 @@ class Node:
 
 def connect(path: str | os.PathLike[str] | None = None, timeout: float = 30, *,
             reconnect: bool = False) -> Node:
-    """Connects to a control socket: by default that of `HUDDLE_SOCKET`, or else of the user's node.
+    """Connects to a control socket: by default that of `HUDDLE_SOCKET` or `HUDDLE_HOME`, or the user's.
 
     With `reconnect`, calls wait for a node that is down, and subscriptions, watches and ephemeral values
     return with it.

@@ -223,6 +223,8 @@ int linux_unix_connect(const char *path);
 int linux_unix_accept(int fd);
 /// The effective user at the other end (SO_PEERCRED).
 int64_t linux_peer_user(int fd);
+/// Whether the other end had this group, as its own or a supplementary one, when it connected.
+bool linux_peer_has_group(int fd, uint32_t group);
 /// The user who owns the TCP socket of this machine that is connected from `local` to `remote`.
 int64_t linux_tcp_user(linux_address local, linux_address remote);
 /// The process at the other end (SO_PEERCRED).
@@ -239,7 +241,7 @@ int64_t linux_socket_write(int fd, const uint8_t *bytes, int64_t count);
 
 typedef struct {
     bool regular, directory, link;
-    uint32_t owner, mode;
+    uint32_t owner, group, mode;
     int64_t byte_count;
     uint64_t device, inode;
     int64_t modified_nanoseconds, changed_nanoseconds;

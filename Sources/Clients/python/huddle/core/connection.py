@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import select
 import socket
+import stat
 import struct
 import threading
 import weakref
@@ -26,10 +27,24 @@ def default_path() -> str:
     """Returns the control socket that the `huddle` command would use."""
     user = os.geteuid()
     runtime = os.environ.get("XDG_RUNTIME_DIR", "")
+    if home := os.environ.get("HUDDLE_HOME"):
+        runtime = os.path.join(os.getcwd(), home, "run")
     if not runtime.startswith("/") and os.access(f"/run/user/{user}", os.W_OK):
         runtime = f"/run/user/{user}"
     folder = f"{runtime}/huddle" if runtime.startswith("/") else f"/tmp/huddle-{user}"
     return os.environ.get("HUDDLE_SOCKET") or f"{folder}/node.sock"
+
+
+def _is_group_service(path: str, owner: int) -> bool:
+    """Returns whether root has set up the socket's folder for `owner` to serve one of this process's groups."""
+    folder = os.path.dirname(path) or "."
+    try:
+        own, parent = os.lstat(folder), os.lstat(os.path.join(folder, ".."))
+    except OSError:
+        return False
+    return (stat.S_ISDIR(own.st_mode) and own.st_uid == owner and not own.st_mode & 0o027
+            and own.st_gid in (os.getegid(), *os.getgroups())
+            and parent.st_uid == 0 and not parent.st_mode & 0o022)
 
 
 def closed_by_program() -> Disconnected:
@@ -68,7 +83,8 @@ class Connection:
         _, owner, _ = struct.unpack("iII", self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
         # Root may control any node, but anybody can create a folder in /tmp.
         user = os.geteuid()
-        if owner != user and (user != 0 or path.startswith("/tmp/huddle-0/")):
+        is_foreign = owner != user and (user != 0 or path.startswith("/tmp/huddle-0/"))
+        if is_foreign and not _is_group_service(path, owner):
             self.close()
             raise HuddleError("foreignSocket", f"the control socket {path} belongs to user {owner}",
                               "set XDG_RUNTIME_DIR to a folder of your own")
