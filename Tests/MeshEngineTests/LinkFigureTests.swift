@@ -7,13 +7,17 @@ import Testing
 
 @Suite("Link figures of an idle room")
 struct LinkFigureTests {
-    @Test("round-trip time and loss follow every link within 10 s, up and down")
+    @Test("round-trip time and loss follow every watched link within 10 s, up and down")
     func followLink() throws {
         // The bounds hold for this sequence of losses, which the packets that raise the level would change.
         let world = try EngineWorld.room(4, features: FeatureSet(level: .base, renumbering: nil))
+        for node in 0..<4 { world.command(node, .linksInspected) }
         func links(after conditions: String) throws -> [TransportStatistics] {
             world.network.faults.setAll(try LinkConditions(parsing: conditions))
-            world.run(.seconds(10))
+            for _ in 0..<10 {
+                for node in 0..<4 { world.command(node, .linksInspected) }
+                world.run(.seconds(1))
+            }
             return world.nodes.flatMap { $0.engine.status.links.compactMap(\.transport) }
         }
         let impaired = try links(after: "delay 50ms loss 20%")
@@ -26,5 +30,27 @@ struct LinkFigureTests {
             #expect(link.recentRoundTrip < .milliseconds(3))
             #expect(link.loss == 0)
         }
+    }
+
+    @Test("idle links are probed often only while somebody keeps reading their figures")
+    func idleTraffic() throws {
+        let world = try EngineWorld.room(16)
+        func packetsPerSecond(readingEvery period: Int) -> Int {
+            func sent() -> UInt64 {
+                world.nodes.flatMap { $0.engine.status.links }
+                    .reduce(0) { $0 + ($1.transport?.packetsSent ?? 0) }
+            }
+            world.run(.seconds(5))
+            let before = sent()
+            for second in 0..<10 {
+                if second % period == 0 {
+                    for node in 0..<16 { world.command(node, .linksInspected) }
+                }
+                world.run(.seconds(1))
+            }
+            return Int(sent() - before) / 160
+        }
+        #expect(packetsPerSecond(readingEvery: 1) > 80)
+        #expect(packetsPerSecond(readingEvery: 5) <= 55)
     }
 }

@@ -48,19 +48,40 @@ struct EndpointComponentTests {
     @Test("an invitation ends with its last use, its fifth wrong guess, or its time")
     func invitations() throws {
         var invitations = Invitations(context())
-        for _ in 0..<3 { _ = try invitations.add(uses: 2, lifetime: .seconds(5), now: .zero) }
+        for _ in 0..<3 {
+            _ = try invitations.add(uses: 2, lifetime: .seconds(5), isLasting: false, now: .zero)
+        }
         let all = invitations.open
-        invitations.use(all[0].linkKeys, by: stranger)
+        func use(_ keys: ModeKeys) {
+            let mayEnter = invitations.reserve(keys, for: stranger)
+            #expect(mayEnter)
+            invitations.admit(stranger, with: keys)
+        }
+        use(all[0].linkKeys)
         for _ in 0..<4 {
             invitations.countGuess(of: all[1].codeKeys, from: source.remote, now: .zero)
         }
         invitations.expire(now: .zero + .seconds(4))
         #expect(invitations.takeEnded().isEmpty)
-        invitations.use(all[0].codeKeys, by: stranger)
+        use(all[0].codeKeys)
         invitations.countGuess(of: all[1].codeKeys, from: source.remote, now: .zero)
         invitations.expire(now: .zero + .seconds(5))
         #expect(invitations.takeEnded().map(\.slot) == all.map(\.slot))
         #expect(invitations.deadline == nil)
+    }
+
+    @Test("a refused guest gets its use back, unless an earlier process may have let it in")
+    func refund() throws {
+        var invitations = Invitations(context())
+        _ = try invitations.add(uses: 2, lifetime: nil, isLasting: true, now: .zero)
+        let keys = invitations.open[0].linkKeys
+        let mayEnter = invitations.reserve(keys, for: stranger)
+        #expect(!mayEnter)
+        var restarted = Invitations(context())
+        restarted.restore(invitations.lastingLinks[0], now: .zero)
+        invitations.refund(stranger, with: keys)
+        restarted.refund(stranger, with: keys)
+        #expect(invitations.open.map(\.usesLeft) == [2] && restarted.open.map(\.usesLeft) == [1])
     }
 
     @Test("a dial ends with its timeout, and frees its index")

@@ -57,6 +57,8 @@ public struct Invite: Hashable, Sendable {
     public let lifetime: Duration
     /// How many guests it still admits.
     public let uses: Int
+    /// Whether the link outlasts the node's process.
+    package var isLasting: Bool = false
 
     package static let useLimits: ClosedRange<Int> = 1...1000
     package static let lifetimeLimits: ClosedRange<Duration> = .seconds(1)...(.seconds(30 * 86_400))

@@ -71,6 +71,7 @@ extension Node {
         case .room(let event): hear(event)
         case .lock(let request, let event): hear(event, of: request)
         case .clock(let map): observers.sharedClock = map
+        case .invitesChanged: saveInvites()
         case .inviteUsed(let node, let slot):
             tell(.inviteUsed(slot: Int(slot), by: node))
         case .inviteBurned(let slot, let reason):
@@ -135,6 +136,7 @@ extension Node {
         switch phase {
         case .joined:
             rememberRoomName()
+            saveInvites()
             joinSharedSession()
         case .left(let exit):
             if exit == .evicted, let record = storage.record {

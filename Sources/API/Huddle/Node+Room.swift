@@ -1,6 +1,6 @@
 import MeshConsensus
 import MeshCrypto
-package import MeshEngine
+import MeshEngine
 import MeshNet
 import MeshSession
 import MeshTransport
@@ -134,37 +134,7 @@ extension Node {
         observers.roomUpdates.subscribe()
     }
 
-    // MARK: Invitations
-
-    package func invite(
-        uses: Int,
-        lifetime: Duration?,
-        for guests: GuestKind = .member
-    ) async throws(HuddleError) -> Invite {
-        guard Invite.useLimits.contains(uses), lifetime.map(Invite.lifetimeLimits.contains) != false
-        else {
-            throw HuddleError(
-                .refused,
-                "an invitation must have 1 to 1000 uses, and last from 1 s to 30 days"
-            )
-        }
-        let event: Event? = await perform(cancellation: .ignored) {
-            .openInvite($0, uses: uses, lifetime: lifetime, guests: guests)
-        }
-        switch event {
-        case .inviteOpened(_, let invite)?: return describe(invite)
-        case .inviteRefused(_, let refusal)?: throw HuddleError(refusal)
-        default: throw abandoned
-        }
-    }
-
-    package var invites: [Invite] { driver.engine.invites.map(describe) }
-
-    package var reservedInvites: [Invite] { driver.engine.reservedInvites.map(describe) }
-
-    package func closeInvites(slot: Int? = nil) {
-        handle(.closeInvites(slot: slot.map { UInt8(clamping: $0) }))
-    }
+    // MARK: Finding members
 
     /// Looks for members of the room at these addresses.
     package func dial(_ addresses: [SocketAddress]) { handle(.dial(addresses)) }
@@ -182,27 +152,6 @@ extension Node {
             handle(.probe(driver.network.host?.neighbors(port: configuration.discoveryPort) ?? []))
             await loop.sleep(for: .seconds(1))
         }
-    }
-
-    /// Adds the addresses at which this node can be dialed.
-    private func describe(_ invite: OpenInvite) -> Invite {
-        let link: InviteLink = InviteLink(
-            secret: invite.link.secret,
-            isSingleUse: invite.link.isSingleUse,
-            inviter: invite.link.inviter,
-            addresses: driver.network.host?.advertised(port: port)
-                ?? [
-                    driver.network.socket.simulatedAddress
-                        ?? SocketAddress(127, 0, 0, 1, port: port)
-                ]
-        )
-        return Invite(
-            code: invite.code.text,
-            link: link.text,
-            slot: Int(invite.code.slot),
-            lifetime: invite.expires - loop.turnInstant,
-            uses: invite.usesLeft
-        )
     }
 
     // MARK: Leaving
@@ -244,7 +193,12 @@ extension Node {
     package var databaseCreated: Int64? { storage.databaseCreated }
 
     /// The other damage to the room's files that was found since the start.
-    package var storageNotes: [String] { storage.notes }
+    package var storageNotes: [String] {
+        guard let failure = storage.invites?.failure else { return storage.notes }
+        return storage.notes + [
+            "this node's links cannot be stored, so they admit nobody, and a crash may lose them or undo a revocation: \(failure)"
+        ]
+    }
 
     /// Adds a message to ``storageNotes``.
     package func noteDamage(_ message: String) { storage.note(message) }
@@ -253,7 +207,10 @@ extension Node {
     package var isStale: Bool { driver.engine.isStale }
 
     /// Saves the room's record again if that failed, and restores deleted files.
-    package func repairStorage() { storage.repair() }
+    package func repairStorage() {
+        storage.repair()
+        if storage.invites?.failure != nil, !storage.isHung { saveInvites() }
+    }
 
     /// Waits until the room is stored, and tries again if that failed.
     package func finishSaving() async {
@@ -268,6 +225,23 @@ extension Node {
     /// Whether a room is stored that has had other members.
     package func hasSharedRoom() throws(HuddleError) -> Bool {
         try storage.load(for: id)?.addresses.isEmpty == false
+    }
+
+    /// The policy of the stored room with this name.
+    package func policy(ofStoredRoom name: String) throws(HuddleError) -> PartitionPolicy? {
+        try storage.load(for: id, named: name)?.policy.map(PartitionPolicy.init)
+    }
+
+    /// The start of the file names of a room with other members, if this node has founded its namesake.
+    package var replacedRoomFiles: String? {
+        guard let room = storage.record?.secret.room, !currentRoomName.isEmpty,
+            driver.engine.roster?.isFounded(by: id) == true
+        else { return nil }
+        if stay.namesake == nil {
+            stay.namesake = .some(storage.namesake(of: room, named: currentRoomName))
+        }
+        guard case let namesake?? = stay.namesake else { return nil }
+        return storage.hasRecord(of: namesake.room) ? namesake.stem : nil
     }
 
     /// The name of the room that the next start can resume, if a readable one is stored.

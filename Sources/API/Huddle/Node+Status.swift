@@ -12,6 +12,12 @@ extension Node {
     /// The engine's state in figures.
     package var status: EngineStatus { driver.engine.status }
 
+    /// Like ``status``, for a reader of the links' figures, which repeated reads keep current.
+    package func inspectLinks() -> EngineStatus {
+        if driver.isRunning { handle(.linksInspected) }
+        return status
+    }
+
     var features: FeatureSet { driver.engine.configuration.features }
 
     package var supportedLevel: FeatureLevel { features.level }

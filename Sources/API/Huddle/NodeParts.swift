@@ -139,7 +139,8 @@ struct NodeParts: ~Copyable {
                     .identityInUse,
                     error.description,
                     hint: "stop that node, or give this one other folders",
-                    commandHint: "stop it with 'huddle down', or use a different HOME for this node"
+                    commandHint:
+                        "stop it with 'huddle down', or set HUDDLE_HOME to another folder for this node"
                 )
             case .system: throw HuddleError(.system, error.description)
             }

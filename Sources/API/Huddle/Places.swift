@@ -30,7 +30,7 @@ public struct Places: Hashable, Sendable {
         )
     }
 
-    /// The places of this user by the XDG rules; `nil` if the environment names no home.
+    /// The places below `HUDDLE_HOME`, or else this user's by the XDG rules; `nil` for an account without a home.
     public static var ofUser: Places? { Directories().map(Places.init) }
 
     package init(_ directories: Directories) {

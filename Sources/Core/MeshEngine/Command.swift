@@ -16,7 +16,12 @@ package enum Command: Sendable {
     /// rooms of all who did meet as one when they find each other. In a room that follows the
     /// majority it takes no writes until enough of the others are in reach, or ``adoptPrimary``.
     /// A durable node goes on from `state`, with the vote of the process that stored it.
-    indirect case resumeRoom(RequestID, RoomRecord, state: RecoveredState? = nil)
+    indirect case resumeRoom(
+        RequestID,
+        RoomRecord,
+        state: RecoveredState? = nil,
+        invites: [LastingInvites.Entry] = []
+    )
     /// The outcome of ``Event/store(_:)``.
     case stored(UInt64, isStored: Bool)
     /// Take a key and its programs out of the room for good. Answered by `removed`.
@@ -28,8 +33,13 @@ package enum Command: Sendable {
         RequestID,
         uses: Int = 1,
         lifetime: Duration? = nil,
-        guests: GuestKind = .member
+        guests: GuestKind = .member,
+        isLasting: Bool = false
     )
+    /// This revision of ``Engine/lastingInvites`` is on disk.
+    case invitesStored(revision: Int)
+    /// Somebody has read the figures of the links; repeated reads make the node probe idle ones often.
+    case linksInspected
     /// Close the invitation in `slot`, or else all.
     case closeInvites(slot: UInt8? = nil)
     /// Look for members of the room at these addresses.

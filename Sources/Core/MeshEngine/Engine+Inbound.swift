@@ -80,6 +80,8 @@ extension Engine {
             case .inviteUsed(let slot, let peer):
                 perform(keeper?.admit(peer, slot: slot, endpoint: &endpoint, now: now), now: now)
                 events.append(.inviteUsed(by: peer, slot: slot))
+            case .lastingLinksChanged:
+                events.append(.invitesChanged)
             case .wrongGuess(let slot, let source):
                 events.append(.audit(.wrongGuess(slot: slot, from: source)))
             case .inviteBurned(let slot, let reason):

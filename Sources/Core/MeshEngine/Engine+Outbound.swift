@@ -15,8 +15,8 @@ extension Engine {
         switch command {
         case .createRoom(let request, let name, let policy):
             createRoom(name, policy, request: request, now: now)
-        case .resumeRoom(let request, let record, let state):
-            resume(record, from: state, request: request, now: now)
+        case .resumeRoom(let request, let record, let state, let invites):
+            resume(record, from: state, invites: invites, request: request, now: now)
         case .stored(let id, let isStored):
             runtime?.consensus.finishWrite(id, isStored: isStored, now: now)
             if !isStored { transition(.stalled, now: now) }
@@ -31,12 +31,22 @@ extension Engine {
                 perform(keeper?.resign(endpoint: &endpoint, now: now), now: now)
             }
             transition(.leave(request), now: now)
-        case .openInvite(let request, let uses, let lifetime, let guests):
-            guard let slot = openInvite(request: request, uses: uses, lifetime: lifetime, now: now)
+        case .openInvite(let request, let uses, let lifetime, let guests, let isLasting):
+            guard
+                let slot = openInvite(
+                    request: request,
+                    uses: uses,
+                    lifetime: lifetime,
+                    isLasting: isLasting,
+                    now: now
+                )
             else { return }
             keeper?.noteInvitation(slot: slot, for: guests)
         case .closeInvites(let slot):
+            keeper?.closeDormantInvitations(slot: slot)
             endpoint.closeInvites(slot: slot, now: now)
+        case .invitesStored(let revision): endpoint.didStoreLinks(revision: revision, now: now)
+        case .linksInspected: prober.noteInspection(now: now)
         case .dial(let addresses):
             for address in addresses {
                 contacts.note(address, nodeID: nil, isMember: false, now: now)
@@ -92,6 +102,7 @@ extension Engine {
         request: RequestID,
         uses: Int,
         lifetime: Duration?,
+        isLasting: Bool,
         now: Instant
     ) -> UInt8? {
         do throws(InviteError) {
@@ -99,6 +110,7 @@ extension Engine {
             let invite: OpenInvite = try endpoint.openInvite(
                 uses: uses,
                 lifetime: lifetime,
+                isLasting: isLasting,
                 now: now
             )
             events.append(.inviteOpened(request, invite))

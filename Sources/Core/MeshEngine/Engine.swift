@@ -57,7 +57,7 @@ package struct Engine: ~Copyable {
     var contacts: Contacts = Contacts()
     var directory: Directory = Directory()
     var mismatches: VersionMismatches = VersionMismatches()
-    private var prober: LinkProber = LinkProber()
+    var prober: LinkProber = LinkProber()
 
     package let messaging: Messaging
     package let attachments: Attachments

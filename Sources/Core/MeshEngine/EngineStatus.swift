@@ -155,6 +155,9 @@ extension Engine {
     /// The open invitations, oldest first.
     package var invites: [OpenInvite] { endpoint.inviteDetails }
 
+    /// The invitations to store; `nil` outside a room, so that stopping the node does not end them.
+    package var lastingInvites: LastingInvites? { keeper?.lastingInvites(of: endpoint) }
+
     /// The invitations that are used up, but still admit a guest that has not arrived.
     package var reservedInvites: [OpenInvite] { endpoint.reservedInvites }
 

@@ -29,6 +29,8 @@ package enum Event: Sendable {
     indirect case inviteOpened(RequestID, OpenInvite)
     /// No invitation was opened.
     case inviteRefused(RequestID, InviteError)
+    /// Store ``Engine/lastingInvites``, and answer with ``Command/invitesStored(revision:)``.
+    case invitesChanged
     /// A guest came in with an invitation.
     indirect case inviteUsed(by: NodeID, slot: UInt8)
     /// An invitation was closed by wrong guesses or by time.

@@ -6,6 +6,9 @@ import MeshWire
 /// It blocks its thread, never longer than the time given; commands and the demo use it from the main
 /// thread, where nothing else runs.
 package final class ControlClient {
+    /// Where the packaged service listens.
+    private static let systemSocket: String = "/run/huddle/node.sock"
+
     private let socket: UnixClient
     private let path: String
     private var events: [ControlReply] = []
@@ -33,13 +36,25 @@ package final class ControlClient {
                 throw ControlFailure(
                     "notRunning",
                     "no node is running",
-                    hint: "start one with 'huddle up --detach' (control socket: \(path))",
+                    hint: Self.startHint(for: path),
                     exit: 4
                 )
             }
-            throw ControlFailure("system", "cannot connect to the node at \(path): \(error)")
+            throw ControlFailure(
+                "system",
+                "cannot connect to the node at \(path): \(error)",
+                hint: path == Self.systemSocket
+                    ? "only root and the members of the group 'huddle' may use it" : nil
+            )
         }
         try ownership.check(listener: socket.user)
+    }
+
+    private static func startHint(for path: String) -> String {
+        guard path != systemSocket else { return "start it with 'systemctl start huddle'" }
+        let own: String = "start one with 'huddle up --detach' (control socket: \(path))"
+        let hasService: Bool = LocalUser.owner(ofFile: systemSocket) != nil
+        return hasService ? "\(own), or set HUDDLE_SOCKET=\(systemSocket) for the system's" : own
     }
 
     /// Takes over a connection that the parent process has opened.
@@ -55,6 +70,9 @@ package final class ControlClient {
 
     /// The node's process.
     package var process: Int32 { socket.process }
+
+    /// Whether the node runs under another account than this process.
+    package var isOfAnotherUser: Bool { socket.user != LocalUser.current }
 
     /// A request that has been sent.
     package typealias Pending = (id: Int64, op: String)

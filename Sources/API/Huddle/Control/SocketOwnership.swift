@@ -2,7 +2,7 @@ import MeshNet
 
 /// Decides whether a control socket may be trusted with requests, which can contain secrets.
 ///
-/// It must be this user's. Root may control any user's node, as the node allows. But anyone can create
+/// It must be this user's, or that of a service for one of the user's groups. Root may control any user's node, as the node allows. But anyone can create
 /// `/tmp/huddle-UID`, so that folder and its sockets must belong to the user in its name.
 struct SocketOwnership {
     private let path: String
@@ -33,6 +33,8 @@ struct SocketOwnership {
     /// Throws unless the user who listens on the socket may be trusted.
     func check(listener: UInt32?) throws(ControlFailure) {
         guard let owner, listener != owner else { return }
+        let folder: String = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
+        if let listener, LocalGroup.isServed(by: listener, in: folder) { return }
         throw Self.failure("the control socket \(path)", listener)
     }
 

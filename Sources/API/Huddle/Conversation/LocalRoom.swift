@@ -72,7 +72,7 @@ package enum LocalRoom {
         adapt: (inout NodeConfiguration) -> Void = { _ in }
     ) async throws(HuddleError) -> Node {
         guard let places = Places.ofUser else {
-            throw HuddleError(.system, "cannot locate your home directory: HOME is not set")
+            throw HuddleError(.system, "cannot locate your home directory; set HOME or HUDDLE_HOME")
         }
         var configuration: NodeConfiguration = configuration(places, adapt)
         if configuration.interfaces == nil, configuration.reach != .loopback {

@@ -35,6 +35,8 @@ final class Membership {
     var roomName: String = ""
     var view: ViewSummary?
     var formerOffers: FormerOffers?
+    /// The stored room of the same name that this one has replaced, once that was looked for.
+    var namesake: (room: RoomID, stem: String)??
     var journalLimiter: RateLimiter = RateLimiter(CommandType.journalPace)
     var stateLimiter: RateLimiter = RateLimiter(CommandType.statePace)
     let updates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)

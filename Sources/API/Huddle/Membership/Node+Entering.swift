@@ -49,11 +49,14 @@ extension Node {
         try await resumeRoom(at: [])
     }
 
-    /// Resumes the stored room, and also looks for members at these addresses.
-    package func resumeRoom(at addresses: [SocketAddress]) async throws(HuddleError) -> Room? {
+    /// Resumes the last stored room, or the last with this name, and also looks for members at these addresses.
+    package func resumeRoom(
+        named name: String? = nil,
+        at addresses: [SocketAddress]
+    ) async throws(HuddleError) -> Room? {
         await waitForCleanup()
         try requireNoRoom()
-        guard let record = try storage.load(for: id) else { return nil }
+        guard let record = try storage.load(for: id, named: name) else { return nil }
         if !addresses.isEmpty { dial(addresses) }
         return try await resume(record)
     }
@@ -111,7 +114,8 @@ extension Node {
                 warn: storage.note
             )
         }
-        switch await enter(.resuming, { .resumeRoom($0, record, state: state) }) {
+        let invites: [LastingInvites.Entry] = loadInvites(of: record)
+        switch await enter(.resuming, { .resumeRoom($0, record, state: state, invites: invites) }) {
         case .joined?: return Room(node: self, name: stay.roomName, membership: membership)
         case .joinFailed(_, .evicted)?: return nil
         case .joinFailed(_, let failure)?: throw HuddleError(failure)

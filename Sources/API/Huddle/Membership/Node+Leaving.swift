@@ -32,6 +32,8 @@ extension Node {
 
     private func shutDown() async {
         _ = await lifeCycle.departure?.task.value
+        // The later the file's time, the smaller the step back of the clock that the next start notices.
+        saveInvites()
         if case .joined = lifeCycle.phase {
             takeSends()
             let isFlushed: Bool = driver.engine.messaging.isFlushed(
@@ -91,6 +93,7 @@ extension Node {
             throw abandoned
         }
         storage.record = nil
+        save(invites: nil)
         // Any files of a temporary member's room are from an earlier membership.
         guard let stored, let room, !stored.record.isTemporary else { return nil }
         let isConfirmed: Bool = !driver.engine.exitCause.isUnconfirmed

@@ -28,6 +28,8 @@ public struct LinkStatistics: Hashable, Sendable {
 
 extension Room {
     /// The connection to each other member, in the order of ``members``.
+    ///
+    /// An idle link is probed rarely, unless this is read at least every 3 s.
     public var links: [LinkStatistics] {
         get async { await node.read(in: membership) { $0.linkStatistics } ?? [] }
     }
@@ -35,7 +37,7 @@ extension Room {
 
 extension Node {
     fileprivate var linkStatistics: [LinkStatistics] {
-        let status: EngineStatus = driver.engine.status
+        let status: EngineStatus = inspectLinks()
         return members.filter { !$0.isLocal }.map { member in
             let link: LinkStatus? = status.links.first { $0.process.nodeID == member.node }
             let helper: NodeID? = status.relays.first { $0.process.nodeID == member.node }?.helper

@@ -25,12 +25,19 @@ final class RoomStorage {
     private var saved: MeshStore.RoomRecord?
     /// Why the record or the state could not be written last time.
     var failure: String? { health.failure }
+    /// Whether the disk does not finish an operation.
+    var isHung: Bool { health.hang != nil }
     /// The damage that was found, apart from ``damagedPath``.
     var notes: [String] { health.notes }
     /// The path of a damaged database that was set aside.
     private(set) var damagedPath: String?
     /// Why the room that was stored last cannot be resumed, until the node is in another one.
     private(set) var rejection: Rejection?
+
+    /// `nil` unless the node has real files.
+    let invites: InviteStore?
+    /// Whether the loaded room may be an older copy than the one that this node last ran with.
+    private(set) var mayBeRestored: Bool = false
 
     /// `nil` for a node without files.
     private let store: (any RoomFiles)?
@@ -50,6 +57,7 @@ final class RoomStorage {
 
     init(_ store: RoomStore?, database: (any StateDatabase)?) {
         self.store = store
+        invites = store.map { InviteStore(folder: $0.path) }
         folder = store.map { FolderWatch($0.path) }
         self.database = store == nil ? nil : database
         // A thread of its own keeps the syncs off the node's thread and those that tasks share.
@@ -67,6 +75,7 @@ final class RoomStorage {
 
     init(_ disk: MemoryDisk, on loop: EventLoop) {
         (store, folder, isReal) = (disk, nil, false)
+        invites = nil
         database = disk.isDurable ? disk : nil
         schedule = { disk.enqueue(isWrite: $0, on: loop, $1) }
     }
@@ -74,7 +83,8 @@ final class RoomStorage {
     /// Adds a message to ``notes``.
     func note(_ damage: String) { health.note(damage) }
 
-    private func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
+    /// Runs an operation on the disk's thread, after the earlier ones.
+    func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
 
     /// Waits for the operations so far, unless the disk hangs.
     func flush() async {
@@ -257,6 +267,7 @@ final class RoomStorage {
                 throw DatabaseError.missing(path: path)
             }
             state.mayBeStale = doubt != nil
+            mayBeRestored = doubt != nil
             let recovered: RecoveredState? = try RecoveredState(room: state, features: features)
             if let doubt {
                 health.note(
@@ -279,14 +290,29 @@ final class RoomStorage {
     }
 
     /// Returns the room that was stored last, unless that room has rejected the node with this key.
-    func load(for key: NodeID) throws(HuddleError) -> MeshEngine.RoomRecord? {
-        guard let room = try load(nil) else { return nil }
+    func load(
+        for key: NodeID,
+        named name: String? = nil
+    ) throws(HuddleError) -> MeshEngine.RoomRecord? {
+        guard let room = try load(nil, named: name) else { return nil }
         rejection = room.standing == .removed ? .removed : room.rejects(key) ? .unknownKey : nil
         return rejection == nil ? room.record : nil
     }
 
+    /// Returns another stored room with this name that has other members, and the start of its files' paths.
+    func namesake(of room: RoomID, named name: String) -> (room: RoomID, stem: String)? {
+        guard let store, let records = try? store.load().records else { return nil }
+        return records.first { file in
+            let roster: Roster? = (try? RecordState(decoding: file.state))?.roster
+            return file.room != room && file.name == name && roster?.permanentMembers.count ?? 0 > 1
+        }
+        .map { ($0.room, String(store.databasePath($0.room).dropLast(".db".count))) }
+    }
+
+    func hasRecord(of room: RoomID) -> Bool { store?.hasRecord(room) == true }
+
     /// Returns the given room, or else the last one that the node has not left of its own will.
-    func load(_ id: RoomID?) throws(HuddleError) -> StoredRoom? {
+    func load(_ id: RoomID?, named name: String? = nil) throws(HuddleError) -> StoredRoom? {
         guard let store else { return nil }
         do {
             let contents = try store.load()
@@ -294,12 +320,18 @@ final class RoomStorage {
             if id == nil, let failure = contents.latestFailure { throw failure }
             for failure in contents.failures { health.note("\(failure)") }
             for path in contents.orphans { health.note(Self.orphanNote(path)) }
-            for file in contents.records where id == nil || file.room == id {
+            for file in contents.records
+            where id ?? file.room == file.room && name ?? file.name == file.name {
                 let state: RecordState = try RecordState(decoding: file.state)
                 let room: StoredRoom = state.room(in: file)
                 guard id != nil || room.standing != .left else { continue }
                 durableRoom = state.isDurable ? file.room : nil
                 return room
+            }
+            // The room of that name may be one that cannot be read, and must not get a twin.
+            if name != nil, let failure = contents.failures.first { throw failure }
+            if name != nil, let path = contents.orphans.first {
+                throw HuddleError(.roomFile, Self.orphanNote(path))
             }
             return nil
         } catch is WireError {

@@ -33,6 +33,7 @@ extension Engine {
     mutating func resume(
         _ record: RoomRecord,
         from state: RecoveredState?,
+        invites: [LastingInvites.Entry],
         request: RequestID,
         now: Instant
     ) {
@@ -46,6 +47,7 @@ extension Engine {
             runtime?.consensus.recover(state, within: configuration.resumeWindow * 4 / 5, now: now)
         }
         start(with: record.roster ?? Roster(secret: record.secret, founder: nil), now: now)
+        if roster?.secret.generation == record.secret.generation { keeper?.recover(invites) }
     }
 
     mutating func join(
@@ -152,6 +154,9 @@ extension Engine {
             case .leaveView: runtime?.leave(isFinal: keeper?.hasResigned == true, now: now)
             case .closeRoom: closeRoom(now: now)
             }
+        }
+        if lifecycle.isMember, keeper?.reopenInvitations(endpoint: &endpoint, now: now) == true {
+            discovery.hurry(now: now)
         }
         assert(lifecycle.isSearching == (search != nil))
         assert(lifecycle.hasRoom == (runtime != nil) && lifecycle.hasRoom == (keeper != nil))

@@ -51,6 +51,8 @@ struct RosterKeeper {
     private var voidCertificates: VoidCertificates = VoidCertificates()
     /// Whom the last invitation in each slot admits.
     private var invitations: [UInt8: GuestKind] = [:]
+    /// The stored invitations, until the node has looked for members that know of a later removal.
+    private var dormant: [LastingInvites.Entry] = []
     private var removal: PendingRemoval?
 
     init(
@@ -102,6 +104,34 @@ struct RosterKeeper {
     // MARK: Admission
 
     mutating func noteInvitation(slot: UInt8, for guests: GuestKind) { invitations[slot] = guests }
+
+    /// Takes the invitations that an earlier process has stored with the present secret.
+    mutating func recover(_ stored: [LastingInvites.Entry]) { dormant = stored }
+
+    /// Opens the stored invitations, and returns whether there were any.
+    mutating func reopenInvitations(endpoint: inout Endpoint, now: Instant) -> Bool {
+        guard !dormant.isEmpty, let roster else { return false }
+        for var entry in dormant {
+            entry.link.reserved.removeAll(where: roster.departed.contains)
+            invitations[entry.link.slot] = entry.guests
+            endpoint.restore(entry.link, now: now)
+        }
+        dormant = []
+        return true
+    }
+
+    mutating func closeDormantInvitations(slot: UInt8?) {
+        dormant.removeAll { slot ?? $0.link.slot == $0.link.slot }
+    }
+
+    func lastingInvites(of endpoint: borrowing Endpoint) -> LastingInvites? {
+        guard let roster else { return nil }
+        let (links, revision): ([LastingLink], Int) = endpoint.lastingLinks
+        let open: [LastingInvites.Entry] = links.map {
+            LastingInvites.Entry(link: $0, guests: invitations[$0.slot] ?? .member)
+        }
+        return LastingInvites(secret: roster.secret, entries: dormant + open, revision: revision)
+    }
 
     /// Certifies a guest that has used an invitation.
     mutating func admit(
@@ -301,6 +331,7 @@ struct RosterKeeper {
         let former: Roster? = roster
         roster = next
         guard next.digest != former?.digest else { return [] }
+        if next.secret.generation != former?.secret.generation { dormant = [] }
         let isRotated: Bool = next.secret.generation != next.firstSecret.generation
         endpoint.setRoom(next.secret, fallback: isRotated ? next.firstSecret : nil, now: now)
         updateAdmission(with: next, endpoint: &endpoint, now: now)

@@ -273,16 +273,33 @@ package struct Endpoint: ~Copyable {
     package mutating func openInvite(
         uses: Int = 1,
         lifetime: Duration? = nil,
+        isLasting: Bool = false,
         now: Instant
     ) throws(InviteError) -> OpenInvite {
         try responder.updateInvitations(now: now) { invitations in
             Result { () throws(InviteError) in
-                try invitations.add(uses: uses, lifetime: lifetime, now: now)
+                try invitations.add(uses: uses, lifetime: lifetime, isLasting: isLasting, now: now)
             }
         }.get()
     }
 
-    /// Ends the invitation in `slot`, or else all, without events.
+    /// The links that outlast this process, and a number that grows with each change of them.
+    package var lastingLinks: (links: [LastingLink], revision: Int) {
+        (responder.invitations.lastingLinks, responder.invitations.revision)
+    }
+
+    /// Lets in the guests that have waited for this revision of ``lastingLinks`` to be stored.
+    package mutating func didStoreLinks(revision: Int, now: Instant) {
+        responder.updateInvitations(now: now) { $0.didStore(revision: revision) }
+        responder.releaseHeld(now: now)
+    }
+
+    /// Opens the link of an earlier process again, without its code.
+    package mutating func restore(_ link: LastingLink, now: Instant) {
+        responder.updateInvitations(now: now) { $0.restore(link, now: now) }
+    }
+
+    /// Ends the invitation in `slot`, or else all.
     package mutating func closeInvites(slot: UInt8? = nil, now: Instant) {
         responder.updateInvitations(now: now) { $0.close(slot: slot) }
     }

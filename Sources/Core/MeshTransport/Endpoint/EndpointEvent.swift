@@ -95,6 +95,10 @@ package struct OpenInvite: Sendable {
     package var expires: Instant
     /// How many more guests it admits.
     package var usesLeft: Int
+    /// Whether the link outlasts this process.
+    package var isLasting: Bool
+    /// `false` for a restored invitation, whose code only names its slot.
+    package var hasCode: Bool
 }
 
 /// What an INVITE-BEACON says (`10-security.md` §8).
@@ -143,6 +147,8 @@ package enum EndpointEvent: Sendable {
     case inviteUsed(slot: UInt8, by: NodeID)
     /// An own invite burned without a guest.
     case inviteBurned(slot: UInt8, reason: BurnReason)
+    /// ``Endpoint/lastingLinks`` has changed, and must be stored.
+    case lastingLinksChanged
     /// Somebody tried a wrong code for an own invite.
     case wrongGuess(slot: UInt8, from: SocketAddress)
     /// A dial ended without a connection.

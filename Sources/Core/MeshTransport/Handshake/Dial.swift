@@ -159,7 +159,7 @@ final class HalfOpen {
     var touched: Instant
     /// Whether its HS1 came with a cookie, which a replay from another address cannot.
     var hasCookie: Bool = false
-    /// An HS3 that verified, of a process not in the roster yet.
+    /// An HS3 that verified, of a process not in the roster yet, or whose use is not stored yet.
     var held: (third: LaterMessage, mac: [UInt8], until: Instant)?
 
     init(

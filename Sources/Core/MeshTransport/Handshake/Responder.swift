@@ -6,6 +6,9 @@ import MeshWire
 /// Until a source has shown that it receives at its address, no reply is larger than its request.
 /// An initiation must pass its MAC and the ``HandshakeGuard`` before anything is stored for it.
 final class Responder {
+    /// How long a guest waits for its use of a lasting invitation to be stored.
+    private static let storageHold: Duration = .seconds(5)
+
     private(set) var halfOpen: [HalfOpen] = [] { didSet { due = nil } }
     private(set) var invitations: Invitations { didSet { due = nil } }
     private let context: EndpointContext
@@ -68,7 +71,7 @@ final class Responder {
         }
     }
 
-    /// Looks again at the initiators that wait for the roster to list them.
+    /// Looks again at the initiators that wait for the roster to list them, or for their use to be stored.
     func releaseHeld(now: Instant) {
         for entry in halfOpen {
             guard let held = entry.held.take() else { continue }
@@ -84,7 +87,7 @@ final class Responder {
             isForeign(hello.clientNonce, now: now)
         else { return }
         let met: Invite? = invitations.open.first {
-            $0.slot == hello.slot && (hello.invite == .zero || hello.invite == $0.id)
+            $0.hasCode && $0.slot == hello.slot && (hello.invite == .zero || hello.invite == $0.id)
         }
         guard let met else { return context.statistics.unknownInvite += 1 }
         let key: Secret = ModeKeys.mac1Key(invite: hello.invite)
@@ -181,7 +184,7 @@ final class Responder {
             switch mode {
             case .member: [context.admission.roomKeys, context.admission.fallbackKeys]
             case .link: invitations.open.map(\.linkKeys)
-            case .code: invitations.open.map(\.codeKeys)
+            case .code: invitations.open.filter(\.hasCode).map(\.codeKeys)
             case .trusted: []
             }
         for case let keys? in candidates where Mac1.isValid(datagram, key: keys.mac1Key) {
@@ -230,6 +233,9 @@ final class Responder {
             else {
                 return drop(entry, now: now)
             }
+            guard invitations.reserve(keys, for: node) else {
+                return entry.held = (message, mac, now + Self.storageHold)
+            }
             finish(entry, accepted, mac: mac, now: now)
         } catch .ownIdentity {
             context.admission.noteOwn(source)
@@ -273,10 +279,11 @@ final class Responder {
         )
         (keys.proof, keys.firstMAC, keys.thirdMAC) = (proof, entry.firstMAC, mac)
         if let peer {
-            updateInvitations(now: now) { $0.use(entry.handshake.keys, by: claim.nodeID) }
+            updateInvitations(now: now) { $0.admit(claim.nodeID, with: entry.handshake.keys) }
             peer.addUnconfirmed(keys, now: now)
             keys.dial = dialer.yield(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
+            invitations.refund(claim.nodeID, with: entry.handshake.keys)
             keys.refusal =
                 revocation.map { (.evicted, $0.text) } ?? (
                     isIncompatible ? .incompatible : .roomFull, ""

@@ -193,7 +193,8 @@ package final class EndpointProcess: MeshProcess {
                     perform(command, now: now)
                 }
             case .violation(let peer): events.append(.violation(peer))
-            case .connection, .granted, .inviteUsed, .inviteBurned, .wrongGuess, .dialFailed,
+            case .connection, .granted, .inviteUsed, .inviteBurned, .lastingLinksChanged,
+                .wrongGuess, .dialFailed,
                 .unlisted, .outdated, .migrated:
                 break
             }

@@ -77,7 +77,7 @@ extension EngineRun {
             if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
             levels.note(view: view.members.compactMap { lives[$0] })
             if view.isPrimary { try checkVotes(of: life) }
-        case .inviteBurned, .lock, .messaging, .attachment,
+        case .inviteBurned, .invitesChanged, .lock, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
             break
         }
