@@ -126,7 +126,7 @@ enum Layers {
         "DaemonSimulator": ["Foundation", "Synchronization"],
         "BenchPeer": ["Foundation"],
         "Examples": ["Foundation"],
-        "HuddleDaemon": ["Foundation", "FoundationEssentials"],
+        "HuddleDaemon": ["Foundation", "FoundationEssentials", "Synchronization"],
         "HuddleCommand": ["Foundation", "FoundationEssentials", "Glibc", "Synchronization"],
         "HuddleMedia": ["Foundation", "Observation", "Synchronization"],
         "Combine": ["Dispatch", "Foundation", "Synchronization"],
@@ -192,6 +192,7 @@ enum Layers {
         "Sources/CLI/HuddleWeb/Site/QRCode.swift",
         "Sources/CLI/HuddleWeb/Site/WebAsset.swift",
         "Sources/CLI/HuddleDesktop/Bus.swift",
+        "Sources/CLI/HuddleDesktop/ServiceManager.swift",
     ]
 
     /// The folders and files whose declarations may be public.

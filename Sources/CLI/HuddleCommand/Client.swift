@@ -17,8 +17,8 @@ enum ControlSocketPath {
         guard let places = Places.ofUser else {
             throw Failure(
                 "noHome",
-                "cannot locate your home directory: HOME is not set",
-                hint: "set HOME, or XDG_DATA_HOME, XDG_STATE_HOME and XDG_CACHE_HOME",
+                "cannot locate your home directory: HOME is not set, and this account has none",
+                hint: "set HUDDLE_HOME to a folder for the node's files",
                 exit: ExitCode.unsupported
             )
         }
@@ -82,6 +82,14 @@ extension Invocation {
     {
         try show(ask(request), text)
         return ExitCode.success
+    }
+}
+
+extension ControlClient {
+    /// Whether the node is another account's service, which shares no files with this process.
+    func isSharedService() throws(Failure) -> Bool {
+        guard isOfAnotherUser else { return false }
+        return try ask(.status).decode(Status.self).node.options?["--group"] != nil
     }
 }
 

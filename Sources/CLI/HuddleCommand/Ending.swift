@@ -1,12 +1,15 @@
 import Glibc
 import HuddleConsole
+import MeshWire
 import Synchronization
 
 /// The moment at which a running node should end, and with which exit code; the first word counts.
 final class Ending: Sendable {
     private struct State {
         var code: Int32?
+        var followsSignals: Bool = false
         var continuation: CheckedContinuation<Int32, Never>?
+        var interruption: (@Sendable () -> Void)?
     }
 
     private let state = Mutex(State())
@@ -20,10 +23,21 @@ final class Ending: Sendable {
             return state.continuation
         }
         continuation?.resume(returning: code)
+        state.withLock { $0.interruption.take() }?()
+    }
+
+    /// The exit code, once the end was asked for.
+    var code: Int32? { state.withLock { $0.code } }
+
+    /// Calls `interruption` when the end is asked for, or at once if it has been.
+    func onEnd(_ interruption: @escaping @Sendable () -> Void) {
+        state.withLock { $0.interruption = interruption }
+        if code != nil { state.withLock { $0.interruption.take() }?() }
     }
 
     /// Ends with 130 or 143 when a signal asks for it; a node and a film outlive whoever read of them.
     func followSignals() {
+        guard !state.withLock({ exchange(&$0.followsSignals, with: true) }) else { return }
         onThread { [self] in
             while true {
                 guard let number = Signals.take(within: .seconds(3600)), number != SIGPIPE else {

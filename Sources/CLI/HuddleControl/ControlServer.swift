@@ -5,7 +5,7 @@ import MeshWire
 /// Serves a daemon on a Unix socket, on the node's own thread; <doc:ControlSocket> has the protocol.
 ///
 /// Hostile input costs a typed error or the connection, never more: lines, connections and waiting
-/// requests are bounded, and only processes of the same user are let in.
+/// requests are bounded, and only processes of the same user, or of a chosen group, are let in.
 package actor ControlServer: LoopActor {
     /// Leads from the daemon to a connection, for as long as that is open.
     private struct Link: ClientLink {
@@ -35,7 +35,6 @@ package actor ControlServer: LoopActor {
         fileLimit: ServerProcess.raiseFileLimit(to: ConnectionQuota.wantedFiles)
     )
     private var lastConnection: Int = 0
-    private var repairs: Task<Void, Never>?
 
     /// Listens at `path`.
     package init(
@@ -45,7 +44,7 @@ package actor ControlServer: LoopActor {
     ) throws(ControlFailure) {
         (daemon, loop) = (Daemon(node: node, configuration: configuration), node.loop)
         do {
-            listener = try UnixListener(path: path)
+            listener = try UnixListener(path: path, group: configuration.group)
         } catch {
             let exit: Int32 = error.isAboutFiles ? 2 : 1
             throw ControlFailure("controlSocket", error.description, exit: exit)
@@ -55,16 +54,12 @@ package actor ControlServer: LoopActor {
     /// Starts the daemon, and begins to accept.
     package func start() async throws(ControlFailure) {
         try listen()
-        await daemon.start()
-        repairs = Task {
-            while (try? await Task.sleep(for: .seconds(1))) != nil { restoreSocket() }
-        }
+        await daemon.start { [weak self] in self?.assumeIsolated { $0.restoreSocket() } }
     }
 
     /// Closes everything and removes the socket's file.
     package func stop() async {
         if let registration = registration.take() { loop.remove(registration) }
-        repairs.take()?.cancel()
         listener.close()
         await daemon.stop()
         for id in connections.keys { close(id) }
@@ -83,7 +78,7 @@ package actor ControlServer: LoopActor {
     /// Creates the socket again if its file has been deleted.
     private func restoreSocket() {
         guard let old = registration, !listener.isReachable,
-            let new = try? UnixListener(path: listener.path)
+            let new = try? UnixListener(path: listener.path, group: listener.group)
         else { return }
         loop.remove(old)
         listener = new
@@ -113,7 +108,7 @@ package actor ControlServer: LoopActor {
             socket: socket,
             registration: registration,
             loop: loop,
-            client: daemon.connect(Link(server: self, id: id))
+            client: daemon.connect(Link(server: self, id: id), isOwner: socket.isOwner)
         ) { bytes in
             self.loop.execute { self.assumeIsolated { $0.use(id) { $0.didEncode(bytes) } } }
         }

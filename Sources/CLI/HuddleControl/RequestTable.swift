@@ -155,6 +155,13 @@ package enum RequestTable {
                 to: fields.texts("to"),
                 guest: fields.text("guest")
             )
+        case .uploadFile:
+            .uploadFile(
+                name: fields.required("name"),
+                data: fields.required("data"),
+                attributes: fields.text("attributes"),
+                more: fields.flag("more")
+            )
         case .acceptFile: .acceptFile(file: fields.required("file"), folder: fields.text("folder"))
         case .declineFile: .declineFile(file: fields.required("file"))
         case .removeFile: .removeFile(file: fields.required("file"))

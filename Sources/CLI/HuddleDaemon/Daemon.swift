@@ -21,6 +21,14 @@ package actor Daemon: LoopActor {
         package var onOffers: @Sendable ([OfferSummary], [OfferSummary]) -> Void = { _, _ in }
         /// Describes the interfaces and hosts that the node was told to use, and that are not there yet.
         package var missingNetwork: @Sendable () -> [String] = { [] }
+        /// The options with which the node was started, for a later `huddle up --resume` to compare.
+        package var options: [String: [String]]?
+        /// Whether the node is still on its way into the room that its options name.
+        package var isStarting: @Sendable () -> Bool = { false }
+        /// The group whose members may use the control socket.
+        package var group: LocalGroup?
+        /// Called off the node's thread with the name of a room with other members, before the node leaves it.
+        package var willLeave: (@Sendable (String) -> Void)?
         /// Called when a client asks the node to stop.
         package var onDown: @Sendable () -> Void = {}
 
@@ -42,7 +50,8 @@ package actor Daemon: LoopActor {
         services = Services(node: node, configuration: configuration)
     }
 
-    package func start() async {
+    /// `onTick` runs on the node's thread once a second, so that its caller needs no timer of its own.
+    package func start(onTick: @escaping @Sendable () -> Void = {}) async {
         for message in services.names.damage + [services.files.damage].compactMap(\.self) {
             await node.noteDamage(message)
         }
@@ -53,7 +62,9 @@ package actor Daemon: LoopActor {
         await tasks.run { await self.services.probes.run() }
         await tasks.run { await self.services.files.run() }
         await tasks.run { await self.services.names.run() }
-        await tasks.run { await self.maintain() }
+        await tasks.run { [loop] in
+            await withTaskExecutorPreference(loop) { await self.maintain(onTick: onTick) }
+        }
     }
 
     /// Stores what is not stored yet, and ends the services; each client is closed by its owner.
@@ -64,8 +75,14 @@ package actor Daemon: LoopActor {
     }
 
     /// Adds a client, whose responses and events go to `link`.
-    package nonisolated func connect(_ link: any ClientLink) -> Client {
-        let router: RequestRouter = RequestRouter(services, onDown: configuration.onDown)
+    ///
+    /// Only a client that `isOwner` may name the node's files.
+    package nonisolated func connect(_ link: any ClientLink, isOwner: Bool = true) -> Client {
+        let router: RequestRouter = RequestRouter(
+            services,
+            isOwner: isOwner,
+            onDown: configuration.onDown
+        )
         return Client(link: link, router: router, node: services.node, gate: services.gate)
     }
 
@@ -125,8 +142,16 @@ package actor Daemon: LoopActor {
         await services.chat.enterIfStarted()
     }
 
-    private func maintain() async {
-        while (try? await node.pause(for: .seconds(1))) != nil {
+    /// The daemon's only periodic work; a timer of the loop wakes one thread, where a sleeping task wakes five.
+    private func maintain(onTick: () -> Void) async {
+        let trigger: Trigger = Trigger()
+        let timer: LoopTimer = loop.makeTimer { trigger.fire() }
+        defer { loop.remove(timer) }
+        while true {
+            loop.arm(timer, at: loop.now + .seconds(1))
+            guard await trigger.wait() else { return }
+            onTick()
+            await services.files.tick()
             await repairStorage()
             await followRoom()
             await services.calls.expire()

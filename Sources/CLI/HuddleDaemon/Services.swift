@@ -57,7 +57,13 @@ struct Services: Sendable {
         conflicts = ConflictService(node: node, names: names, sessions: sessions)
         invites = InviteService(node: node, events: events, tasks: tasks)
         notices = NoticeService(node: node, events: events, onNotice: configuration.onNotice)
-        rooms = RoomService(node: node, names: names, invites: invites, events: events)
+        rooms = RoomService(
+            node: node,
+            names: names,
+            invites: invites,
+            events: events,
+            willLeave: configuration.willLeave
+        )
         faults = FaultService(node: node, names: names)
         probes = ProbeService(node: node)
         collectors = ChannelCollectors(node: node, sessions: sessions)

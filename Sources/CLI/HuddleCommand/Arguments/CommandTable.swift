@@ -116,14 +116,20 @@ let commandTable: [CommandSpecification] = [
                 + "Locks work while more than half of the servers are up. Use one, three or five.",
             "With --join-file, the node joins only if it has no room with others, so the command can "
                 + "be repeated; with --detach, also while the node is running.",
+            "With --resume, the command describes the wanted state and is safe to repeat. It resumes "
+                + "the stored room that --room names, or creates it. With --join-file it waits until the "
+                + "inviter is there. If the node already runs that way it exits with 0, and otherwise "
+                + "with 2, naming the options that differ.",
             "See 'huddle fault --help' for the syntax of --fault.",
         ],
         examples: [
             "huddle up --detach",
+            "huddle up --detach --resume --server --room office --policy majority",
             "huddle up --room kitchen --name anna",
         ],
         options: [
             .value("--room", "NAME", "create a new room with this name"),
+            .flag("--resume", "keep a running node or stored room that fits the options"),
             .value(
                 "--policy",
                 "POLICY",
@@ -160,6 +166,7 @@ let commandTable: [CommandSpecification] = [
                 "DIR",
                 "where received files go (default: Huddle in your download folder)"
             ),
+            .value("--group", "NAME", "let the accounts in this group use the control socket"),
             .flag("--no-notify", "raise no desktop notifications for offers and invitations"),
             .flag("--detach", "run in the background; return when the node is ready"),
             .flag("--ephemeral", "keep the room's values in memory only"),
@@ -176,7 +183,9 @@ let commandTable: [CommandSpecification] = [
         summary: "create, list or revoke invitations",
         discussion: [
             "The code and the link are one invitation. It ends after its uses or its time, after "
-                + "5 wrong guesses, or when the node stops. A node can have 64 open."
+                + "5 wrong guesses, or when the node stops. With --expires, the link outlasts a "
+                + "restart, but the code does not. A node can have 64 open.",
+            "--list shows a used invitation as 'retry only' while its guest may still need it.",
         ],
         examples: ["huddle invite --uses 20 --expires 2h"],
         options: [

@@ -18,6 +18,10 @@ enum Reference {
         (
             "Environment",
             [
+                (
+                    "HUDDLE_HOME",
+                    "one folder for all of a node's files and its socket, in place of the next four"
+                ),
                 ("XDG_DATA_HOME", "holds huddle/identity.key (default: ~/.local/share)"),
                 ("XDG_STATE_HOME", "holds huddle/rooms and the log (default: ~/.local/state)"),
                 ("XDG_CACHE_HOME", "holds attachments while they are in use (default: ~/.cache)"),

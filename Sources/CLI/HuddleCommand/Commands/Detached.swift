@@ -33,7 +33,31 @@ enum Detached {
             throw error
         }
         close(writing)
+        let waitsForInviter: Bool = invocation.has("--resume") && invocation.has("--join-file")
+        if waitsForInviter { try waitForInviter(of: child, on: reading, log: places.log) }
         return try wait(for: child, on: reading, log: places.log, asJSON: invocation.wantsJSON)
+    }
+
+    /// Returns when the node has an answer, however long that takes; a signal stops the node too.
+    private static func waitForInviter(
+        of child: ChildProcess,
+        on descriptor: Int32,
+        log: String
+    ) throws(Failure) {
+        var rounds: Int = 0
+        while !waitReadable([descriptor], within: .milliseconds(200))[0] {
+            do {
+                try Signals.check()
+            } catch {
+                child.signal(SIGTERM)
+                _ = waitForExit(child)
+                throw error
+            }
+            rounds += 1
+            if rounds == 60 {
+                Terminal.log("waiting for the inviter; \(log.printable) has the reason")
+            }
+        }
     }
 
     private static func wait(
@@ -52,7 +76,8 @@ enum Detached {
             )
         }
         if var failure = answer.header.error {
-            failure.exit = waitForExit(child) ?? failure.exit
+            // A node that was stopped on request exits with 0, although it has not started.
+            failure.exit = max(waitForExit(child) ?? failure.exit, ExitCode.failure)
             throw failure
         }
         Terminal.print(

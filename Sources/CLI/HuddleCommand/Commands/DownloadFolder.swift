@@ -5,9 +5,10 @@ import MeshStore
 
 /// Where received files go unless the user names a folder.
 enum DownloadFolder {
-    /// `Huddle` in the download folder of xdg-user-dirs, or else in `~/Downloads`.
+    /// `Huddle` in the download folder of xdg-user-dirs, or else in `~/Downloads`; `HUDDLE_HOME` has its own.
     static var standard: FilePath {
-        let home: String = environment("HOME") ?? "."
+        if let folder = Directories.nodeHome { return FilePath(folder + "/downloads") }
+        let home: String = environment("HOME") ?? Directories.userHome ?? "."
         let folder: String? = environment("XDG_CONFIG_HOME").flatMap {
             $0.hasPrefix("/") ? $0 : nil
         }

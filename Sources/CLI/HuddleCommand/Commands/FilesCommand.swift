@@ -13,6 +13,8 @@ enum FilesCommand {
         guard verb != "list" else { return try invocation.run(.listFiles(), table) }
         let client: ControlClient = try invocation.connect()
         let (names, folder): ([String], String?) = try select(verb, words, invocation, client)
+        // Another account's node cannot write to this one's folders.
+        let copies: Bool = verb == "get" && folder != nil ? try client.isSharedService() : false
         var batch: FileBatch = FileBatch(client) { !$0.state.isOpen }
         var failures: [Failure] = []
         for name in names {
@@ -20,7 +22,7 @@ enum FilesCommand {
                 switch verb {
                 case "decline": .declineFile(file: name)
                 case "rm": .removeFile(file: name)
-                default: .acceptFile(file: name, folder: folder)
+                default: .acceptFile(file: name, folder: copies ? nil : folder)
                 }
             do throws(Failure) {
                 let reply: FileReply = try client.ask(request, within: .seconds(600)).decode()
@@ -31,7 +33,11 @@ enum FilesCommand {
         }
         for file in try batch.wait(progress) {
             guard file.state != .complete else {
-                show(file, verb, invocation)
+                do throws(Failure) {
+                    show(copies ? try copy(file, into: folder ?? "") : file, verb, invocation)
+                } catch {
+                    failures.append(error)
+                }
                 continue
             }
             let reason: String = "cannot receive \(file.name): \(file.failure ?? "it was declined")"
@@ -95,6 +101,21 @@ enum FilesCommand {
     private static func directory(_ argument: String) -> FilePath {
         let parts: [ArraySlice<UInt8>] = FilePath(argument: argument).bytes.split(separator: 0x2f)
         return FilePath([0x2f] + parts.filter { $0 != [0x2e] }.joined(separator: [0x2f]))
+    }
+
+    /// Copies a received file out of the node's download folder.
+    private static func copy(_ file: FileInfo, into folder: String) throws(Failure) -> FileInfo {
+        let source: FilePath =
+            file.encodedPath.map(FilePath.init(percentEncoded:)) ?? FilePath(file.path ?? "")
+        var copied: FileInfo = file
+        do {
+            let target: FilePath = try source.copy(into: FilePath(percentEncoded: folder))
+            copied.path = target.description
+            copied.encodedPath = file.encodedPath.map { _ in target.percentEncoded }
+        } catch {
+            throw Failure("file", "\(file.name) was received, but cannot be copied: \(error)")
+        }
+        return copied
     }
 
     private static func progress(of files: [FileInfo]) -> FileBatch.Progress {

@@ -64,7 +64,8 @@ struct Greeting: Codable, Sendable {
             if isNew {
                 lines.append("  new room \(shown); run 'huddle invite' to invite others")
             } else if others.isEmpty {
-                lines.append("  resumed room \(shown); no other members are reachable yet")
+                let verb: String = hasJoined == true ? "in" : "resumed"
+                lines.append("  \(verb) room \(shown); no other members are reachable yet")
             } else {
                 let names: String = others.map(\.printable).joined(separator: ", ")
                 lines.append(

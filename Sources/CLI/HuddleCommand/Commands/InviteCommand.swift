@@ -41,6 +41,11 @@ enum InviteCommand {
         } else {
             explain(answer)
         }
+        if seconds != nil, answer.isLasting != true {
+            Terminal.log(
+                "huddle: warning: this node does not store invitations, so the link ends when it stops"
+            )
+        }
         for _ in 0..<(waits ? answer.usesLeft ?? 1 : 0) {
             let status: Int32 = try wait(client, slot: answer.slot, asJSON: invocation.wantsJSON)
             guard status == ExitCode.success else { return status }
@@ -103,7 +108,8 @@ enum InviteCommand {
         var grid: Grid = Grid(["number", "code", "uses left", "expires in"])
         for invite in invites {
             let uses: String = invite.usesLeft == 0 ? "retry only" : "\(invite.usesLeft ?? 1)"
-            grid.add(["\(invite.slot)", invite.code.printable, uses, timeLeft(invite)])
+            let code: String = invite.code.isEmpty ? "link only" : invite.code.printable
+            grid.add(["\(invite.slot)", code, uses, timeLeft(invite)])
         }
         return grid.text
     }

@@ -23,6 +23,17 @@ enum KeysCommand {
             report(invocation, ["fingerprint": .string(fingerprint), "path": .string(path)], text)
         case "verify"?: return try verify(invocation)
         default:
+            // A service's key file is not this account's to read.
+            if let client = try? invocation.connect(), try client.isSharedService() {
+                let fingerprint: String = try client.ask(.status).decode(Status.self).node
+                    .fingerprint
+                report(
+                    invocation,
+                    ["fingerprint": .string(fingerprint)],
+                    Style.bold(fingerprint.printable)
+                )
+                break
+            }
             let identity = try load(path)
             let fingerprint = identity.nodeID.fingerprint
             let text = "\(Style.bold(fingerprint))\n\(Style.dim(path))"

@@ -34,6 +34,9 @@ final class LateNetwork: Sendable {
             + unresolved.withLock { $0.map { ["the address of '\($0.host)'"] } ?? [] }
     }
 
+    /// Like ``addresses``, but it asks the resolver again if the host was unknown at the start.
+    var knownAddresses: [SocketAddress] { unresolved.withLock { $0 }?.resolve() ?? addresses }
+
     /// Dials the host once its name resolves; the node finds new interfaces by itself.
     func dialWhenResolved(with node: Node) {
         guard let peer = unresolved.withLock({ $0 }) else { return }

@@ -34,6 +34,20 @@ struct PipedInput {
         }
     }
 
+    /// Waits for the next bytes of a pipe, and returns none at its end.
+    static func read(from descriptor: Int32, limit: Int) throws(Failure) -> [UInt8] {
+        while true {
+            let isReadable: Bool = waitReadable([descriptor], within: .milliseconds(100))[0]
+            // Ctrl-C also stops the writer, and the end of its output must not pass for a whole file.
+            try Signals.check()
+            guard isReadable else { continue }
+            guard let bytes = readSome(descriptor, limit: limit) else {
+                throw Failure("file", "cannot read the input: \(systemMessage(errno))", exit: 2)
+            }
+            return bytes
+        }
+    }
+
     func discard() { path.parent.remove() }
 
     private func copy(from descriptor: Int32) throws {
@@ -41,13 +55,7 @@ struct PipedInput {
         let file: FileHandle = try FileHandle(forWritingTo: URL(filePath: "\(path)"))
         var size: UInt64 = 0
         while true {
-            let isReadable: Bool = waitReadable([descriptor], within: .milliseconds(100))[0]
-            // Ctrl-C also stops the writer, and the end of its output must not pass for a whole file.
-            try Signals.check()
-            guard isReadable else { continue }
-            guard let bytes = readSome(descriptor, limit: 65_536) else {
-                throw Failure("file", "cannot read the input: \(systemMessage(errno))", exit: 2)
-            }
+            let bytes: [UInt8] = try Self.read(from: descriptor, limit: 65_536)
             if bytes.isEmpty { return try file.close() }
             size += UInt64(bytes.count)
             guard size <= ContentLimits.sizeMaximum else {

@@ -22,17 +22,23 @@ enum SendCommand {
         }
         var code: Int32 = ExitCode.success
         var rest: ArraySlice<Source> = sources[...]
+        let uploads: Bool = try client.isSharedService()
         while let source = rest.first {
             var input: PipedInput?
+            var piped: FilePath?
             if case .descriptor(let number) = source {
                 let name: String =
                     invocation.value("--name") ?? (number == 0 ? "stdin" : "\(number)")
-                input = try PipedInput(from: number, named: name)
+                input = uploads ? nil : try PipedInput(from: number, named: name)
+                piped =
+                    uploads
+                    ? try FileUpload.send(from: number, named: name, to: client) : input?.path
             }
-            let paths: [FilePath] =
-                input.map { [$0.path] }
+            var paths: [FilePath] =
+                piped.map { [$0] }
                 ?? rest.prefix(FileSharing.batchLimit).prefix { $0.path != nil }.compactMap(\.path)
-            do {
+            do throws(Failure) {
+                if uploads, piped == nil { paths = [try FileUpload.send(paths[0], to: client)] }
                 let files: [FileInfo] = try offer(paths, invocation, client, after: &batch)
                 rest = rest.dropFirst(files.count)
                 for file in files {

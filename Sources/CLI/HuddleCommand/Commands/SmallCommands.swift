@@ -73,6 +73,8 @@ enum DownCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let client = try invocation.connect()
+        let start: String =
+            (try? client.isSharedService()) == true ? "systemctl start huddle" : "huddle up"
         let reply = try client.ask(.down)
         // The node closes the connection as its last deed.
         let deadline = ContinuousClock.now + .seconds(10)
@@ -85,7 +87,7 @@ enum DownCommand {
         }
         let answer: Shutdown = try reply.decode()
         let brings = answer.resumes == nil ? "it" : "it and resume its room"
-        var text = "the node has stopped; run 'huddle up' to restart \(brings)"
+        var text = "the node has stopped; run '\(start)' to restart \(brings)"
         if answer.wasTemporary == true {
             text =
                 "the node has stopped, and is no longer a member; to return to the room, run "

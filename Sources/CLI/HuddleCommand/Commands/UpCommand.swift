@@ -24,24 +24,49 @@ enum UpCommand {
         configuration.interfaces = network.interfaces
         let role: ServerRole = try ServerRole(invocation, places: configuration.places)
         configuration.isServer = role.isServer
-        if let file = try JoinFile(invocation), invocation.has("--detach"),
-            let client = try? invocation.connect()
-        {
-            try role.check(against: client.ask(.status).decode())
-            let greeting: Greeting = try file.join(through: client, at: invocation.peerAddresses())
-            Terminal.print(
-                invocation.wantsJSON
-                    ? JSON(encoding: greeting).description : greeting.text(isForeground: false)
-            )
-            return ExitCode.success
+        var tries: Int = 0
+        while true {
+            if let greeting = try useRunningNode(invocation, role) {
+                return show(greeting, invocation)
+            }
+            do throws(Failure) {
+                guard !invocation.has("--detach") else { return try Detached.start(invocation) }
+                return try await serve(invocation, configuration, network, role)
+            } catch {
+                try Readiness(invocation)?.tell(error.json)
+                // Another run of the same command was quicker, or the last node is still stopping.
+                tries += 1
+                guard error.code == HuddleError.Kind.identityInUse.code, invocation.has("--resume"),
+                    !invocation.has("--ready-descriptor"), tries < 10
+                else { throw error }
+            }
         }
-        guard !invocation.has("--detach") else { return try Detached.start(invocation) }
-        do {
-            return try await serve(invocation, configuration, network, role)
-        } catch {
-            try Readiness(invocation)?.tell(error.json)
-            throw error
+    }
+
+    /// Returns the greeting of a node that is running already, if the options allow for one.
+    private static func useRunningNode(
+        _ invocation: Invocation,
+        _ role: ServerRole
+    ) throws(Failure) -> Greeting? {
+        let file: JoinFile? = try JoinFile(invocation)
+        // The command that has started a detached node looks for the running one.
+        guard !invocation.has("--ready-descriptor") else { return nil }
+        if invocation.has("--resume") {
+            return try WantedNode(invocation, policy: policy(invocation)).confirm()
         }
+        guard let file, invocation.has("--detach"), let client = try? invocation.connect() else {
+            return nil
+        }
+        try role.check(against: client.ask(.status).decode())
+        return try file.join(through: client, at: invocation.peerAddresses())
+    }
+
+    private static func show(_ greeting: Greeting, _ invocation: Invocation) -> Int32 {
+        Terminal.print(
+            invocation.wantsJSON
+                ? JSON(encoding: greeting).description : greeting.text(isForeground: false)
+        )
+        return ExitCode.success
     }
 
     private static func configuration(
@@ -62,8 +87,10 @@ enum UpCommand {
         )
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
-        guard !(invocation.has("--room") && invocation.has("--no-room")) else {
-            throw .usage("--room and --no-room are mutually exclusive", command: "up")
+        if invocation.has("--no-room"),
+            let other = ["--room", "--resume"].first(where: invocation.has)
+        {
+            throw .usage("\(other) and --no-room are mutually exclusive", command: "up")
         }
         if let room = invocation.value("--room"), room.trimmed.isEmpty || room.utf8.count > 64 {
             throw .usage("a room name must be 1 to 64 bytes long", command: "up")
@@ -71,6 +98,7 @@ enum UpCommand {
         _ = try policy(invocation)
         _ = try invocation.address("--metrics")
         _ = try acceptPolicy(invocation)
+        _ = try group(invocation)
         configuration.faults = try invocation.faultConditions()
         return configuration
     }
@@ -86,6 +114,14 @@ enum UpCommand {
             mode: try invocation.choice("--accept", AcceptPolicy.Mode.init) ?? .ask,
             folder: folder
         )
+    }
+
+    private static func group(_ invocation: Invocation) throws(Failure) -> LocalGroup? {
+        guard let name = invocation.value("--group") else { return nil }
+        guard let group = LocalGroup(named: name), group.hasCurrentProcess || geteuid() == 0 else {
+            throw .usage("--group: this account is in no group '\(name.printable)'", command: "up")
+        }
+        return group
     }
 
     /// The rule of a new room, as the options say.
@@ -124,7 +160,9 @@ enum UpCommand {
             RememberedName.save(name, configuration.places)
         }
         let ending = Ending()
+        let startup: Startup = Startup(isDetached: invocation.has("--ready-descriptor"))
         let path = try ControlSocketPath.path(invocation)
+        if Directories.nodeHome != nil { makeDirectories(configuration.places.runtime) }
         let server: ControlServer
         var greeting: Greeting
         var metrics: MetricsServer?
@@ -147,11 +185,25 @@ enum UpCommand {
                 alerts?.show($0)
             }
             services.onOffers = { alerts?.show(arrived: $0, waiting: $1) }
-            services.missingNetwork = { network.missing }
+            services.missingNetwork = { network.missing + startup.missing }
+            services.options = WantedNode(invocation, policy: try policy(invocation)).options
+            services.isStarting = { startup.isRunning }
+            services.willLeave = LeftRooms(configuration.places).add
+            services.group = try group(invocation)
             services.onDown = { ending.end(ExitCode.success) }
             server = try ControlServer(node: node, path: path, configuration: services)
             try await server.start()
-            greeting = try await enterRoom(invocation, node, at: network.addresses)
+            greeting = try await RoomEntrance(
+                invocation: invocation,
+                node: node,
+                policy: policy(invocation),
+                network: network,
+                ending: ending
+            ) { [daemon = server.daemon] obstacle in
+                startup.wait(for: obstacle)
+                // Requests, and above all 'down', must not wait for the inviter too.
+                await daemon.didEnterRoom()
+            }.enter()
             try await role.checkMembership(of: node)
             greeting.waitingFor = network.missing.isEmpty ? nil : network.missing
             network.dialWhenResolved(with: node)
@@ -161,7 +213,9 @@ enum UpCommand {
             let notes: [String] = await node.storageNotes
             greeting.storageNotes = notes.isEmpty ? nil : notes
             let isUnused = await node.wasAlwaysAlone
-            if isUnused, greeting.room == roomName(of: node), let room = greeting.room {
+            if isUnused, greeting.room == RoomEntrance.defaultName(of: node),
+                let room = greeting.room
+            {
                 await server.daemon.noteUnused(room: room)
             }
             await server.daemon.didEnterRoom()
@@ -169,6 +223,8 @@ enum UpCommand {
             await node.stop()
             throw error
         }
+        startup.finish()
+        startup.announce(greeting)
         ending.followSignals()
         if let readiness = try Readiness(invocation) {
             readiness.tell(JSON(encoding: greeting))
@@ -182,6 +238,7 @@ enum UpCommand {
             Terminal.print(greeting.text(isForeground: true))
         }
         let code = await ending.wait()
+        startup.announceStop()
         if code != ExitCode.success {
             Terminal.log("shutting down…")
         } else if invocation.has("--ready-descriptor") {
@@ -190,55 +247,6 @@ enum UpCommand {
         await node.stop()
         await server.stop()
         return code
-    }
-
-    /// What a room is called that nobody asked for.
-    private static func roomName(of node: Node) -> String {
-        "\(node.configuration.displayName)'s room"
-    }
-
-    /// Makes, resumes or waits for a room, as the options say.
-    private static func enterRoom(
-        _ invocation: Invocation,
-        _ node: Node,
-        at addresses: [SocketAddress]
-    ) async throws(Failure) -> Greeting {
-        var greeting = Greeting(node: node)
-        guard !invocation.has("--no-room") else { return greeting }
-        let policy = try policy(invocation)
-        let file: JoinFile? = try JoinFile(invocation)
-        let name: String? = invocation.value("--room")
-        let hasSharedRoom: Bool = (try? await node.hasSharedRoom()) != false
-        var room: Room?
-        do {
-            if name == nil, file == nil || hasSharedRoom {
-                room = try await node.resumeRoom(at: addresses)
-            }
-            let rejection: Rejection? = await node.rejection
-            greeting.wasRemoved = rejection == .removed ? true : nil
-            // In a room of its own, the node would grant locks and export values as if it were the room.
-            if let rejection, name == nil, file == nil {
-                greeting.rejection = rejection.explanation
-                return greeting
-            }
-            if room == nil { greeting.previousRoom = await node.roomToResume() }
-            if room == nil, let file, name == nil || !hasSharedRoom {
-                (room, greeting.hasJoined) = (try await file.join(node, at: addresses), true)
-            } else if room == nil {
-                room = try await node.createRoom(named: name ?? roomName(of: node), policy: policy)
-                greeting.isNew = true
-            }
-            greeting.room = greeting.isNew ? room?.name : await node.nameOfRoom
-            greeting.others = await (room?.members ?? []).filter { !$0.isLocal && $0.isPresent }
-                .map { $0.name.isEmpty ? $0.node.shortFingerprint : $0.name }
-        } catch let error as HuddleError {
-            // 'huddle leave' came first: the node stays up, in no room.
-            guard error.kind == .cancelled else { throw Failure(error) }
-            greeting.room = nil
-        } catch {
-            throw error as? Failure ?? Failure("system", "\(error)")
-        }
-        return greeting
     }
 }
 

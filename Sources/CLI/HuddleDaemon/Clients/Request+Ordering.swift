@@ -13,7 +13,7 @@ extension Request {
     var holdUntilAnswered: RequestHold? {
         switch self {
         case .createRoom, .leaveRoom, .startActivity, .startSession, .joinSession, .leaveSession,
-            .endSession, .acceptFile, .declineFile:
+            .endSession, .uploadFile, .acceptFile, .declineFile:
             .room
         default: readsBeforeWriting ? .room : nil
         }

@@ -15,6 +15,7 @@ actor RequestRouter: LoopActor {
     private var (publisher, subscriptions): (Publisher?, SubscriptionTable?)
     private let watches: ValueWatches
     private let leases: ClientLeases
+    private let access: FileAccess
     /// The parts of a `values.import` so far.
     private var importBatch: ImportBatch = ImportBatch()
     /// The chat's history, which must follow the response to its subscription.
@@ -22,10 +23,11 @@ actor RequestRouter: LoopActor {
 
     private var node: Node { services.node }
 
-    init(_ services: Services, onDown: @escaping @Sendable () -> Void) {
+    init(_ services: Services, isOwner: Bool, onDown: @escaping @Sendable () -> Void) {
         (self.services, self.onDown, loop) = (services, onDown, services.node.loop)
         watches = ValueWatches(node: services.node, rooms: services.rooms)
         leases = ClientLeases(node: services.node)
+        access = FileAccess(isOwner: isOwner, node: services.node)
     }
 
     func close(_ client: Client, hasHungUp: Bool) {
@@ -33,6 +35,7 @@ actor RequestRouter: LoopActor {
         subscriptions.take()?.assumeIsolated { $0.close() }
         watches.assumeIsolated { $0.close() }
         leases.assumeIsolated { $0.close(hasHungUp: hasHungUp) }
+        access.assumeIsolated { $0.close() }
         services.collectors.assumeIsolated { $0.close(for: client) }
         services.events.assumeIsolated { $0.remove(client) }
     }
@@ -123,11 +126,11 @@ actor RequestRouter: LoopActor {
         case .openInvite(let uses, let seconds, let isForProgram, let isTemporary):
             return try await services.invites.open(
                 uses: uses ?? 1,
-                lifetime: .seconds(seconds ?? 600),
+                lifetime: seconds.map { .seconds($0) },
                 for: isForProgram == true ? .program : isTemporary == true ? .temporary : .member
             )
         case .listInvites: return await services.invites.list()
-        case .closeInvites(let slot): await node.closeInvites(slot: slot)
+        case .closeInvites(let slot): try await node.revokeInvites(slot: slot)
 
         case .setFault(let cut, let to, let conditions, let direction, let duration):
             return try await services.faults.set(
@@ -136,6 +139,7 @@ actor RequestRouter: LoopActor {
                 cut: cut ?? [],
                 direction: direction,
                 duration: duration,
+                readsFiles: access.isOwner,
                 for: client
             )
         case .removeFault(let number): return try await services.faults.remove(number)
@@ -153,9 +157,19 @@ actor RequestRouter: LoopActor {
             return try await services.notices.answer(chosen, accepting: isAccepted == true)
 
         case .sendFile(let path, let more, let to, let guest):
-            return try await files.send([path] + (more ?? []), to: to ?? [], guest: guest)
+            let paths: [String] = [path] + (more ?? [])
+            return try await access.offer(paths) {
+                try await files.send(paths, to: to ?? [], guest: guest)
+            }
+        case .uploadFile(let name, let data, let attributes, let more):
+            return try await access.receive(
+                data,
+                name: name,
+                attributes: attributes,
+                isLast: more != true
+            )
         case .acceptFile(let file, let folder):
-            let target: FilePath? = folder.map(FilePath.init(percentEncoded:))
+            let target: FilePath? = try access.folder(folder, standard: files.policy.folder)
             return FileReply(file: try await files.accept(file, into: target))
         case .declineFile(let file): return FileReply(file: try await files.decline(file))
         case .removeFile(let file): return FileReply(file: try await files.remove(file))

@@ -114,6 +114,7 @@ final class Downloader {
         for await update in updates {
             queue.note(update, of: offer)
             hasProgressed = true
+            records.changes.fire()
         }
     }
 }

@@ -43,7 +43,7 @@ package struct FileInfo: Codable, Sendable {
     package let state: FileState
     package let bytesDone: UInt64
     /// The file once it is complete, and before that its folder.
-    package let path: String?
+    package var path: String?
     package let failure: String?
     /// `from` with the start of the fingerprint, if another member has the same name.
     package var label: String?

@@ -40,6 +40,8 @@ actor FileService: LoopActor {
     /// Follows the room's offers until the task is cancelled.
     func run() async { await tracker.run(on: self) }
 
+    func tick() { tracker.tick() }
+
     /// Writes the decisions that are not stored yet.
     func flush() { records.flush() }
 
@@ -130,6 +132,7 @@ actor FileService: LoopActor {
             guard loop.now < deadline, await !tracker.expendableOffers().isEmpty else {
                 throw JournalError.quotaExceeded(used: limit, limit: limit)
             }
+            tracker.pruning.fire()
             try await node.pause(for: .milliseconds(50))
         }
         return limit - tracker.ownOffers.count

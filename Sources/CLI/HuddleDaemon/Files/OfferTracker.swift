@@ -26,6 +26,8 @@ final class OfferTracker {
     private var alerts: OfferAlerts = OfferAlerts()
     /// Whether this node's progress may differ from its report.
     private var isReportDue: Bool = false
+    /// Fires when an offer may have to make room.
+    let pruning: Trigger = Trigger()
 
     init(
         node: Node,
@@ -100,6 +102,8 @@ final class OfferTracker {
                 records.expire(keeping: offers.current)
             }
             isReportDue = true
+            records.changes.fire()
+            pruning.fire()
         }
         for task in tasks { task.cancel() }
         downloader.didLeave()
@@ -175,6 +179,14 @@ final class OfferTracker {
 
     // MARK: Periodic work
 
+    /// Has the work done that no event announces: retries, and the search for sources that have changed.
+    func tick() {
+        records.flush()
+        guard !offers.current.isEmpty || isReportDue else { return }
+        records.changes.fire()
+        pruning.fire()
+    }
+
     private func receiveReports(
         page: Int,
         _ sharing: FileSharing,
@@ -215,15 +227,11 @@ final class OfferTracker {
         }
     }
 
-    /// Waits for the next report, which a finished download brings forward; returns `false` if cancelled.
+    /// Waits for a change, or limits the reports of running downloads; returns `false` if cancelled.
     private func pauseReports(on owner: isolated any Actor) async -> Bool {
-        if downloader.isBusy {
-            for _ in 0..<10 where downloader.isBusy {
-                await node.sleep(for: .milliseconds(10))
-            }
-        } else {
-            await node.sleep(for: .milliseconds(offers.current.isEmpty ? 250 : 100))
-        }
+        guard await records.changes.wait() else { return false }
+        // A finished download brings the report forward.
+        for _ in 0..<10 where downloader.isBusy { await node.sleep(for: .milliseconds(10)) }
         return !Task.isCancelled
     }
 
@@ -233,7 +241,7 @@ final class OfferTracker {
             let batch: [Attachment] = await expendableOffers().prefix(FileSharing.batchLimit)
                 .map(\.attachment)
             if !batch.isEmpty, (try? await sharing.withdraw(batch)) != nil { continue }
-            await node.sleep(for: .milliseconds(250))
+            _ = await pruning.wait()
         }
     }
 

@@ -39,6 +39,8 @@ final class TransferRecords {
 
     /// A message for the user if the file was damaged.
     let damage: String?
+    /// Fires when a record has changed, or a download has progressed.
+    let changes: Trigger = Trigger()
     private var file: StateFile
     private let indexes: FilePath
     private let log: @Sendable (String) -> Void
@@ -78,6 +80,7 @@ final class TransferRecords {
     func set(_ record: Record?, for offer: Offer) {
         set(record, for: offer.key)
         hasNews = true
+        changes.fire()
     }
 
     /// Records and logs why this node cannot `action` an offer; returns `false` if it has no record.

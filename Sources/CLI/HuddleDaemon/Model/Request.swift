@@ -41,6 +41,8 @@ package enum Request: Encodable, Sendable {
     case sendChat(text: String, guest: String? = nil)
     /// Paths are absolute and percent-encoded.
     case sendFile(path: String, more: [String]? = nil, to: [String]? = nil, guest: String? = nil)
+    /// `data` is the next part in Base64, and `attributes` are as `FileAttributes.parameters` has them.
+    case uploadFile(name: String, data: String, attributes: String? = nil, more: Bool? = nil)
     case acceptFile(file: String, folder: String? = nil)
     case declineFile(file: String)
     case removeFile(file: String)
@@ -115,6 +117,7 @@ package enum Request: Encodable, Sendable {
         case verifyKey = "keys.verify"
         case sendChat = "chat.send"
         case sendFile = "files.send"
+        case uploadFile = "files.upload"
         case acceptFile = "files.accept"
         case declineFile = "files.decline"
         case removeFile = "files.remove"

@@ -69,6 +69,7 @@ package struct LeftRoom: Codable, Sendable {
 
 /// The response to `invite.open`.
 package struct InviteInfo: Codable, Sendable {
+    /// Empty once the node has restarted.
     package let code: String
     package let link: String
     package let slot: Int
@@ -76,6 +77,8 @@ package struct InviteInfo: Codable, Sendable {
     package var usesLeft: Int?
     /// The interfaces that the node is restricted to.
     package var interfaces: [String]?
+    /// Present if the link outlasts the node's process.
+    package var isLasting: Bool?
 }
 
 /// The response to `keys.verify`.

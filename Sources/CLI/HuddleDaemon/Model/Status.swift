@@ -31,6 +31,10 @@ package struct Status: Codable, Sendable {
         package var waitingFor: [String]?
         /// Present if it was started as a server.
         package var isServer: Bool?
+        /// The options of `huddle up` that hold only for this process, with their values.
+        package var options: [String: [String]]?
+        /// Present until it has entered the room that its options name, or has given that up.
+        package var isStarting: Bool?
     }
 
     /// Outside a room, only `phase` and either `name` or `reason` are present.
@@ -59,6 +63,10 @@ package struct Status: Codable, Sendable {
         package var heldBackBy: [LaggingMember]?
         /// The voters that this side needs in order to be the primary one.
         package var waitsFor: MissingVoters?
+        /// After this time, a side without a majority goes on.
+        package var survivorMilliseconds: Int64?
+        /// Present if no other member was ever in it.
+        package var wasAlwaysAlone: Bool?
 
         /// Says who keeps the room from using the features of a later version, if anybody does.
         package var upgradeNote: String? {
@@ -146,15 +154,24 @@ package struct Status: Codable, Sendable {
     package var offers: Offers?
     /// The members whose subscribers keep this node's messages waiting.
     package var slowSubscribers: [SlowSubscriber]?
+    /// How the paths begin of a stored room with other members, which a new room of its name has replaced.
+    package var replacedRoom: String?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {
-        (storeFailure.map { [Self.warning(storeFailure: $0)] } ?? [])
-            + (isStale == true ? [Self.staleWarning] : [])
-            + (isTemporaryServer ? [Self.temporaryServerWarning] : [])
-            + (isCloned == true
-                ? [("another machine uses this node's identity", NodeLog.cloneAdvice)] : [])
+        let candidates: [(message: String, fix: String)?] = [
+            storeFailure.map(Self.warning(storeFailure:)),
+            replacedRoom.map(Self.warning(replacedRoom:)),
+            isStale == true ? Self.staleWarning : nil,
+            isTemporaryServer ? Self.temporaryServerWarning : nil,
+            isCloned == true ? Self.cloneWarning : nil,
+        ]
+        return candidates.compactMap(\.self)
     }
+
+    private static let cloneWarning: (message: String, fix: String) = (
+        "another machine uses this node's identity", NodeLog.cloneAdvice
+    )
 
     private var isTemporaryServer: Bool {
         node.isServer == true
@@ -170,6 +187,13 @@ package struct Status: Codable, Sendable {
         "this node's stored state may be outdated, as after restoring a backup, so its vote counts only if all members are present",
         "start the other members, or run 'huddle adopt' if they are gone for good"
     )
+
+    private static func warning(replacedRoom stem: String) -> (message: String, fix: String) {
+        (
+            "this room has replaced a stored room of the same name that has other members, so both grant the same locks",
+            "to go back, run 'huddle leave', 'huddle down' and 'huddle up --resume --room NAME'; to keep this room, delete \(stem).*"
+        )
+    }
 
     package static func warning(damagedDatabase path: String) -> String {
         "the room's database was damaged and is now '\(path)'; its state comes from the other members"
@@ -237,5 +261,12 @@ package struct PeerInfo: Codable, Sendable {
     package var narrowPath: String? {
         guard let datagramBytes, datagramBytes < Limits.datagramFloorBytes else { return nil }
         return "the path drops 1,200-byte datagrams, so packets are split at \(datagramBytes) bytes"
+    }
+}
+
+extension PartitionPolicy {
+    package var survivorMilliseconds: Int64? {
+        guard case .majority(let survivor?) = self else { return nil }
+        return survivor.wholeNanoseconds / 1_000_000
     }
 }

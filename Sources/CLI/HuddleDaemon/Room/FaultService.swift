@@ -20,6 +20,7 @@ actor FaultService: LoopActor {
         cut: [String],
         direction: String?,
         duration: String?,
+        readsFiles: Bool,
         for client: Client
     ) async throws -> FaultList {
         let cuts = try await peers(cut, field: "cut")
@@ -34,7 +35,15 @@ actor FaultService: LoopActor {
             // A trace file is not read on the node's thread.
             parser = try await client.holding(.all) {
                 try await Task.detached {
-                    try text.map(ConditionsParser.init(loadingFilesOf:))
+                    try text.map {
+                        guard !readsFiles else { return try ConditionsParser(loadingFilesOf: $0) }
+                        return try ConditionsParser($0) { _ throws(FaultSyntaxError) in
+                            throw FaultSyntaxError(
+                                key: "trace",
+                                reason: "only the node's own account can load one"
+                            )
+                        }
+                    }
                 }.value
             }
             expiry = try duration.map { try loop.now + FaultUnits.time($0, "for") }

@@ -15,12 +15,14 @@ actor InviteService: LoopActor {
         (self.node, self.events, self.tasks, loop) = (node, events, tasks, node.loop)
     }
 
-    func open(uses: Int, lifetime: Duration, for guests: GuestKind) async throws -> InviteInfo {
+    /// An invitation with an explicit `lifetime` keeps its link across restarts.
+    func open(uses: Int, lifetime: Duration?, for guests: GuestKind) async throws -> InviteInfo {
         _ = try await node.requireRoom()
         let invite: Invite = try await node.invite(
             uses: uses,
-            lifetime: lifetime,
-            for: guests
+            lifetime: lifetime ?? .seconds(600),
+            for: guests,
+            isLasting: lifetime != nil
         )
         ledger.noteOpened(invite.slot, uses: uses)
         return describe(invite)
@@ -71,7 +73,8 @@ actor InviteService: LoopActor {
             slot: invite.slot,
             secondsLeft: invite.lifetime.components.seconds,
             usesLeft: invite.uses,
-            interfaces: node.configuration.interfaces?.sorted()
+            interfaces: node.configuration.interfaces?.sorted(),
+            isLasting: invite.isLasting ? true : nil
         )
     }
 }

@@ -15,12 +15,20 @@ actor RoomService: LoopActor {
     private let names: NameService
     private let invites: InviteService
     private let events: EventBus
+    private let willLeave: (@Sendable (String) -> Void)?
     /// The room that `huddle up` made because there was none, until it gives way to an invitation.
     private var unusedRoom: String?
     /// Whether a join is taking the node out of its unused room and into another one.
     private var isReplacingRoom: Bool = false
 
-    init(node: Node, names: NameService, invites: InviteService, events: EventBus) {
+    init(
+        node: Node,
+        names: NameService,
+        invites: InviteService,
+        events: EventBus,
+        willLeave: (@Sendable (String) -> Void)?
+    ) {
+        self.willLeave = willLeave
         (self.node, self.names, self.invites, self.events) = (node, names, invites, events)
         loop = node.loop
     }
@@ -134,6 +142,9 @@ actor RoomService: LoopActor {
             throw HuddleError.noRoom
         }
         let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone(isLeaving: true))
+        if let willLeave, await node.admittedKeys.count > 1 {
+            await Task.detached { willLeave(name) }.value
+        }
         leftRoom = await node.publicRoomID()
         let kept: String? = try await node.leaveRoom()
         if case .failure(var failure as ControlFailure) = removal {

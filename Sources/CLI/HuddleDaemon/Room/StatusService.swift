@@ -62,7 +62,9 @@ struct StatusService: Sendable {
                 bufferBytes: node.bufferBytes,
                 downloadFolder: files.policy.folder.percentEncoded,
                 waitingFor: missing.isEmpty ? nil : missing,
-                isServer: node.configuration.isServer ? true : nil
+                isServer: node.configuration.isServer ? true : nil,
+                options: configuration.options,
+                isStarting: configuration.isStarting() ? true : nil
             ),
             room: room(status, directory),
             sessions: sessions(),
@@ -82,7 +84,8 @@ struct StatusService: Sendable {
             admitsAnyKey: node.admitsAnyKey ? true : nil,
             leftRoom: rooms.leftRoom,
             offers: files.waitingOffers(),
-            slowSubscribers: slow.isEmpty ? nil : slow
+            slowSubscribers: slow.isEmpty ? nil : slow,
+            replacedRoom: node.replacedRoomFiles
         )
     }
 
@@ -166,7 +169,9 @@ struct StatusService: Sendable {
             id: node.publicRoomID(),
             featureLevel: levels.map { Int($0.level.number) },
             heldBackBy: lagging.isEmpty ? nil : lagging,
-            waitsFor: waitsFor
+            waitsFor: waitsFor,
+            survivorMilliseconds: room.policy.survivorMilliseconds,
+            wasAlwaysAlone: node.wasAlwaysAlone ? true : nil
         )
     }
 
@@ -208,7 +213,7 @@ struct StatusService: Sendable {
 
     func peers() async throws -> PeerList {
         _ = try await node.requireRoom()
-        let status = await node.status
+        let status = await node.inspectLinks()
         let now = node.instant
         let directory: MemberDirectory = await names.directory()
         let others = await node.members.filter { !$0.isLocal }
