@@ -8,7 +8,7 @@ cd "$root" || exit 1
 needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
-    chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools)
+    chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools systemd)
 
 # The latest release, whose public API must keep working, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.
@@ -17,6 +17,9 @@ release=d412e2d0 lint_baseline=48e4a48
 # The folder for what outlasts a clone: the build cache, and the results of Tools/release-check.
 # shellcheck disable=SC2034
 cache_home=$(realpath -m -- "${HUDDLE_CACHE:-${XDG_CACHE_HOME:-${HOME:-$root/.build}/.cache}}")
+
+# Tools and tests give their nodes folders of their own, which this would override.
+unset HUDDLE_HOME
 
 # The tests look for the published cryptographic vectors beside the clone, and so must those of a copy.
 [ ! -d ../shared/vectors ] || export HUDDLE_VECTORS=${HUDDLE_VECTORS:-$root/../shared/vectors}
