@@ -43,7 +43,12 @@ struct ProvisioningTests {
             declare -A roles=([s1]=first [s2]=server [s3]=server [m1]=other [m2]=other [m3]=other)
             machines=(s1 s2 s3 m1 m2 m3)
             for index in "${!machines[@]}"; do host ${machines[index]} 10.1.0.$((index + 1)); done
-            provision() { (cd /run/$1; at $1 env USER=$1 sh -e /run/${roles[$1]}.sh >&2); }
+            provision() (
+                machine=$1
+                cd /run/$machine
+                huddle() { at $machine env USER=$machine huddle "$@"; }
+                source /run/${roles[$machine]}.sh >&2
+            )
             is_whole() {
                 local name
                 for name; do eventually "on $name status --json | grep '\"viewSize\":$#'"; done
