@@ -28,7 +28,7 @@ def default_path() -> str:
     user = os.geteuid()
     runtime = os.environ.get("XDG_RUNTIME_DIR", "")
     if home := os.environ.get("HUDDLE_HOME"):
-        runtime = os.path.join(os.getcwd(), home, "run")
+        runtime = os.path.join(os.path.abspath(home), "run")
     if not runtime.startswith("/") and os.access(f"/run/user/{user}", os.W_OK):
         runtime = f"/run/user/{user}"
     folder = f"{runtime}/huddle" if runtime.startswith("/") else f"/tmp/huddle-{user}"
@@ -36,7 +36,7 @@ def default_path() -> str:
 
 
 def _is_group_service(path: str, owner: int) -> bool:
-    """Returns whether root has set up the socket's folder for `owner` to serve one of this process's groups."""
+    """Returns whether root has set up the socket's folder for `owner` to serve a group of this process."""
     folder = os.path.dirname(path) or "."
     try:
         own, parent = os.lstat(folder), os.lstat(os.path.join(folder, ".."))
