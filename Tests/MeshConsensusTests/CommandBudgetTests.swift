@@ -7,7 +7,7 @@ import Testing
 struct CommandBudgetTests {
     @Test(
         "a flood gets its rate and one burst, and leaves others theirs",
-        arguments: [(8, 5000), (16_000, 500)]
+        arguments: [(8, 5000), (16_000, 2500)]
     )
     func flood(bytes: Int, perSecond: Int) {
         let process = ProcessID(nodeID: NodeID(words: (1, 0, 0, 0)), incarnation: 1, tag: 1)

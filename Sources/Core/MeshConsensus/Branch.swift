@@ -137,7 +137,7 @@ struct BranchMerger {
         }
         var bytes: Int = 0
         let kept: Int = all.suffix(source.retention.mergedCommands).reversed().prefix {
-            bytes += $0.command.payload.count + Command.overheadBytes
+            bytes += $0.command.byteCount
             return bytes <= Self.handedCommandBytes
         }.count
         return (all.suffix(kept), isWhole && kept == all.count)
@@ -196,8 +196,9 @@ struct BranchMerger {
     /// The merge entry of a branch; my log ends with the entry of the view that takes it in.
     func mergeEntry(_ handed: HandedBranch, winner: Epoch) -> Entry {
         var ours = replica
+        var verifier: CommandVerifier = source.verifier
         while ours.applied.index < log.head, let entry = log[ours.applied.index + 1] {
-            _ = ours.apply(entry, within: source.retention, verify: source.verify)
+            _ = ours.apply(entry, within: source.retention) { verifier.isGenuine($0) }
         }
         let branch = handed.branch
         let listed: Lineage = Lineage(views: ours.lineage, head: log.head)

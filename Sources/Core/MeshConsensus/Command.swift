@@ -41,10 +41,9 @@ package struct Origin: Hashable, Comparable, Sendable {
 /// The bytes, little-endian: version u8 · type u16 · level and require u8 (low four bits the level,
 /// bit 7 `requiresPrimary`) · origin NodeID 32 · incarnation u64 · sequence u64 ·
 /// acknowledgedUpTo u64 · session 16 (zero: the room) · length u32 · payload · signature 64.
-/// The origin's engine signs label, room and ``signedBytes``.
+/// The origin signs label, room and ``signedBytes``. From feature level 1 on, it may sign a whole batch
+/// instead; the version is then 2, and a ``BatchProof`` follows the signature.
 package struct Command: Hashable, Sendable {
-    /// The version of the record; 1.
-    package var version: UInt8 = 1
     /// The kind of command, a row of the table of `30-consensus.md` §12.
     package var type: UInt16
     /// When the origin counts it as done.
@@ -65,8 +64,10 @@ package struct Command: Hashable, Sendable {
     package var session: SessionID
     /// What the state machine reads; at most ``Limits/editBytes``.
     package var payload: [UInt8]
-    /// The Ed25519 signature, 64 bytes.
+    /// The Ed25519 signature, 64 bytes; consensus signs a command that is submitted without one.
     package var signature: [UInt8]
+    /// Set if ``signature`` covers a batch.
+    package internal(set) var proof: BatchProof?
 
     /// A command; `signature` is set by whoever signs ``signedBytes``.
     package init(
@@ -96,10 +97,13 @@ package struct Command: Hashable, Sendable {
     /// The bytes of a signature.
     package static let signatureBytes = 64
 
+    /// The size of the record.
+    var byteCount: Int { Self.overheadBytes + payload.count + (proof?.byteCount ?? 0) }
+
     /// The bytes that the signature covers, behind label and room: every field before it.
     package var signedBytes: [UInt8] {
         var writer = ByteWriter(capacity: Self.overheadBytes + payload.count)
-        writeFields(into: &writer)
+        writeFields(version: 1, into: &writer)
         return writer.bytes
     }
 
@@ -113,15 +117,16 @@ package struct Command: Hashable, Sendable {
     /// Appends the whole record.
     package func encode(into writer: inout ByteWriter) {
         precondition(signature.count == Self.signatureBytes, "a signature has 64 bytes")
-        writeFields(into: &writer)
+        writeFields(version: proof == nil ? 1 : 2, into: &writer)
         writer.write(signature)
+        proof?.encode(into: &writer)
     }
 
     /// Reads a record; throws unless every field is in its range.
     package init(reading reader: inout ByteReader) throws(WireError) {
         let start = reader.offset
-        version = try reader.read()
-        guard version == 1 else { throw .unknownType(version, at: start) }
+        let version: UInt8 = try reader.read()
+        guard version == 1 || version == 2 else { throw .unknownType(version, at: start) }
         type = try reader.read()
         let flags: UInt8 = try reader.read()
         guard flags & 0x70 == 0 else { throw .reserved(at: start + 3) }
@@ -138,9 +143,10 @@ package struct Command: Hashable, Sendable {
         }
         payload = try reader.readBytes(Int(length))
         signature = try reader.readBytes(Self.signatureBytes)
+        if version == 2 { proof = try BatchProof(reading: &reader) }
     }
 
-    private func writeFields(into writer: inout ByteWriter) {
+    private func writeFields(version: UInt8, into writer: inout ByteWriter) {
         writer.write(version)
         writer.write(type)
         writer.write(level.rawValue | (requiresPrimary ? 0x80 : 0))

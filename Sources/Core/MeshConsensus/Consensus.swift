@@ -135,9 +135,9 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         at(now) { $0.receive(bytes, from: process) }
     }
 
-    /// Takes a signed command of this process and retries until it is answered, exactly once.
+    /// Takes a command of this process and retries until it is answered, exactly once.
     ///
-    /// Sequences ascend. The answer is the event `.completed` with the ticket.
+    /// One with an empty signature is signed by the next poll. Sequences ascend. The answer is the event `.completed` with the ticket.
     package mutating func submit(_ command: Command, now: Instant) throws(SubmitError) -> Ticket {
         core.enter(now)
         return try core.submit(command)

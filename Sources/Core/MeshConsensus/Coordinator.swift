@@ -133,8 +133,13 @@ struct Coordinator: Sendable {
 
     mutating func submit(_ command: Command) throws(SubmitError) -> Ticket {
         let ticket: Ticket = try pipeline.enqueue(command, context)
-        drive { $0.tickRequests(&$1) }
+        // An unsigned command waits for the end of the turn, so that it shares a signature with others.
+        if !command.signature.isEmpty { drive { $0.tickRequests(&$1) } }
         return ticket
+    }
+
+    private mutating func sendUnsigned() {
+        if pipeline.hasUnsigned { drive { $0.tickRequests(&$1) } }
     }
 
     mutating func read(_ level: ReadLevel, after position: Position) -> Ticket {
@@ -166,6 +171,7 @@ struct Coordinator: Sendable {
     mutating func resignAsServer() { context.resignAsServer() }
 
     mutating func leave(_ reason: LeaveReason) {
+        sendUnsigned()
         guard context.role != .left, departure == nil else { return }
         guard context.log.isMember, !context.log.isHalted else { return end(with: .left(reason)) }
         guard context.view?.members.count ?? 0 > 1 else {
@@ -229,6 +235,7 @@ struct Coordinator: Sendable {
 
     mutating func poll(into output: inout ConsensusOutput) -> Instant? {
         guard exchange(&isPollDue, with: false) else { return due }
+        sendUnsigned()
         if context.role != .left {
             pipeline.flush(&context)
             context.store()

@@ -21,15 +21,19 @@ package struct SignedHead: Hashable, Sendable {
     }
 }
 
-/// What a process signs besides its commands; each has a label of its own.
+/// What a process signs; each has a label of its own.
 package enum SigningPurpose: Sendable {
+    /// A single ``Command``.
+    case command
+    /// The root of a batch of commands; see ``BatchProof``.
+    case batch
     /// A ``SignedHead``.
     case head
     /// A message that goes through a helper.
     case relay
 }
 
-/// How heads and relayed messages are signed and verified; the keys stay outside.
+/// How a process signs, and verifies heads and relayed messages; the keys stay outside.
 package struct Signing: Sendable {
     /// This process's signature over the bytes, 64 bytes.
     package var sign: @Sendable (SigningPurpose, [UInt8]) -> [UInt8]

@@ -60,6 +60,15 @@ struct Entry: Hashable, Sendable {
         self.bytes = bytes
     }
 
+    /// The feature level that a process needs in order to read the entry; a view has its own.
+    var level: FeatureLevel {
+        switch body {
+        case .command(let command): command.proof == nil ? .base : .one
+        case .merge(let record): record.commands.contains { $0.command.proof != nil } ? .one : .base
+        case .view, .noop: .base
+        }
+    }
+
     /// The command, if it is one.
     var command: Command? {
         if case .command(let command) = body { command } else { nil }

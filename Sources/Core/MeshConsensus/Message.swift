@@ -271,9 +271,7 @@ extension Message {
 
         /// About how many bytes it takes.
         var byteCount: Int {
-            let payloads = commands.reduce(0) {
-                $0 + $1.command.payload.count + Command.overheadBytes + 25
-            }
+            let payloads = commands.reduce(0) { $0 + $1.command.byteCount + 25 }
             return 512 + state.count + (base?.bytes.count ?? 0) + payloads + members.count * 73
                 + views.count * (64 + 8 * members.count) + origins.count * 128 + absences.records
                 .count * 49

@@ -48,6 +48,7 @@ package enum SignatureLabel: String, CaseIterable, Sendable {
     /// A handshake's AUTH; the one kind without a room.
     case authentication = "huddle/1 auth"
     case operation = "huddle/1 op"
+    case batch = "huddle/1 batch"
     case roster = "huddle/1 roster"
     case promise = "huddle/1 promise"
     case head = "huddle/1 head"

@@ -8,7 +8,7 @@ struct ReplicatedLog: Sendable {
     let owner: ProcessID
     let pristine: any StateMachine
     let digest: @Sendable ([UInt8]) -> Digest
-    let verify: @Sendable (Command) -> Bool
+    var verifier: CommandVerifier
     let retention: RetentionLimits
     private(set) var policy: PartitionPolicy
     /// The hash at the start of the log; `nil` until the room is known.
@@ -36,6 +36,8 @@ struct ReplicatedLog: Sendable {
     private(set) var isStale: Bool = false
     /// The promise on the disk at the restart, until this process is in a primary view.
     private var recoveredPromise: Epoch?
+    /// The level that the entries have needed so far, committed or not.
+    private var entryLevel: FeatureLevel = .base
     private var discards: DiscardTracker = DiscardTracker()
     private var writer: LogWriter?
 
@@ -49,7 +51,9 @@ struct ReplicatedLog: Sendable {
         now: Instant
     ) {
         (self.owner, self.policy, pristine, viewSince) = (owner, policy, machine, now)
-        (self.digest, self.verify, self.retention) = (digest, verify, retention)
+        self.digest = digest
+        self.retention = retention
+        verifier = CommandVerifier(verify: verify, digest: digest)
         replica = Replica(machine: machine, genesis: .zero)
         writer = owner.isDurable ? LogWriter() : nil
     }
@@ -64,7 +68,7 @@ struct ReplicatedLog: Sendable {
     var needsMajority: Bool { policy.isMajority && !isForcedBranch }
 
     /// The highest feature level that the log shows; its view may be ahead of the applied state.
-    var level: FeatureLevel { max(replica.machine.level, view?.level ?? .base) }
+    var level: FeatureLevel { max(replica.machine.level, view?.level ?? .base, entryLevel) }
 
     // Testing `displayed` first avoids copying a whole replica.
     var showsLostBranch: Bool { displayed != nil }
@@ -144,7 +148,10 @@ struct ReplicatedLog: Sendable {
         promised = epoch
     }
 
-    mutating func append(_ entry: Entry) { chain.append(entry, digest: digest) }
+    mutating func append(_ entry: Entry) {
+        entryLevel = max(entryLevel, entry.level)
+        chain.append(entry, digest: digest)
+    }
 
     /// Appends a leader's new entry, whose signature was verified, and returns its position.
     @discardableResult mutating func sequence(_ body: EntryBody) -> Position {
@@ -266,7 +273,9 @@ struct ReplicatedLog: Sendable {
         if case .view(let next) = entry.body, replica.losesMembers(next) {
             checkpoints.append(replica)
         }
-        let effect: Replica.Effect = replica.apply(entry, within: retention, verify: verify)
+        let effect: Replica.Effect = replica.apply(entry, within: retention) {
+            verifier.isGenuine($0)
+        }
         checkpoints.trim(to: retention.checkpoints, for: replica)
         releaseMergedBranch()
         if case .noop = entry.body, case .command(let command, _) = effect {

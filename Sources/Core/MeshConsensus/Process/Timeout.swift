@@ -125,7 +125,8 @@ struct Timeout: Sendable {
     static let leaderReadRetry: Duration = .milliseconds(60) + .nanoseconds(1)
     /// What a command and a byte cost of a node's budget, and how far ahead it may spend.
     static let commandCost: Duration = .microseconds(200)
-    static let byteCost: Duration = .nanoseconds(125)
+    static let batchedCommandCost: Duration = .microseconds(20)
+    static let byteCost: Duration = .nanoseconds(25)
     static let commandBurst: Duration = .milliseconds(500)
 
     // MARK: Joining and leaving

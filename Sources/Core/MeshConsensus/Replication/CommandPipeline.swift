@@ -14,6 +14,7 @@ struct CommandPipeline: Sendable {
     init(now: Instant) { follower = Follower(now: now) }
 
     var hasDeferredCommit: Bool { follower.hasDeferredCommit }
+    var hasUnsigned: Bool { requests.hasUnsigned }
     var summary: String {
         requests.summary + (leader == nil ? "" : "; leading: \(sequencer.summary)")
     }
@@ -100,6 +101,7 @@ struct CommandPipeline: Sendable {
 
     /// Passes the requests that are due to the leader.
     mutating func tickRequests(_ context: inout Context) {
+        requests.sign(context)
         guard !requests.isIdle, context.log.isMember else { return }
         requests.failForgotten(&context)
         if let leader = otherLeader(context) { return requests.send(to: leader, &context) }

@@ -4,7 +4,7 @@ import MeshWire
 struct RequestTracker: Sendable {
     private struct Write: Sendable {
         let ticket: Ticket
-        let command: Command
+        var command: Command
         var sentAt: Instant
         var interval: Duration = .zero
         /// The leader's answer, which waits until this process has applied the command.
@@ -31,6 +31,7 @@ struct RequestTracker: Sendable {
     private var reads: [Read] = []
     private var lastTicket: UInt64 = 0
     private var lastSequence: UInt64 = 0
+    private(set) var hasUnsigned: Bool = false
     private(set) var retryGuard: RetryGuard = RetryGuard()
 
     var isIdle: Bool { writes.isEmpty && reads.isEmpty }
@@ -62,11 +63,39 @@ struct RequestTracker: Sendable {
         guard writes.count < ConsensusLimits.pending else { throw .busy }
         let ticket: Ticket = takeTicket()
         lastSequence = command.sequence
+        hasUnsigned = hasUnsigned || command.signature.isEmpty
         if writes.isEmpty { retryGuard.didBecomeBusy(context) }
         writes.append(
             Write(ticket: ticket, command: command, sentAt: context.now - Timeout.overdue)
         )
         return ticket
+    }
+
+    /// Signs the commands that lack a signature, with one for each batch if the room's level allows that.
+    mutating func sign(_ context: Context) {
+        guard exchange(&hasUnsigned, with: false) else { return }
+        guard let signing = context.signing else {
+            preconditionFailure("a command needs a signature")
+        }
+        let limit: Int = context.log.replica.machine.level >= .one ? BatchProof.batchLimit : 1
+        let unsigned: [Int] = writes.indices.filter { writes[$0].command.signature.isEmpty }
+        for start in stride(from: 0, to: unsigned.count, by: limit) {
+            let batch: ArraySlice<Int> = unsigned[start...].prefix(limit)
+            guard batch.count > 1 else {
+                let bytes: [UInt8] = writes[unsigned[start]].command.signedBytes
+                writes[unsigned[start]].command.signature = signing.sign(.command, bytes)
+                continue
+            }
+            let tree = BatchProof.tree(
+                of: batch.map { writes[$0].command },
+                digest: context.log.digest
+            )
+            let signature: [UInt8] = signing.sign(.batch, tree.root.bytes)
+            for (index, proof) in zip(batch, tree.proofs) {
+                writes[index].command.signature = signature
+                writes[index].command.proof = proof
+            }
+        }
     }
 
     /// Adds a read; in a full list, it replaces the oldest.
@@ -97,6 +126,13 @@ struct RequestTracker: Sendable {
 
     mutating func didInstallView(_ context: Context) {
         retryGuard.didInstallView(newestPending: writes.last?.command.sequence, context)
+        // The leader of a branch that has missed the rise of the level takes no batches.
+        for index in writes.indices
+        where writes[index].command.proof != nil && context.log.replica.machine.level == .base {
+            writes[index].command.signature = []
+            writes[index].command.proof = nil
+            hasUnsigned = true
+        }
     }
 
     /// Fails the commands that may have run, and whose results the room has dropped.

@@ -31,11 +31,12 @@ extension Consensus where Machine == RoomState {
             machine: .empty(configuration.retention, features: configuration.features),
             digest: { Hash.digest(.entry, $0) },
             verify: { command in
-                verifier.isValid(
+                let root: Digest? = command.proof?.root(for: command) { Hash.digest(.entry, $0) }
+                return verifier.isValid(
                     SignedMessage(
-                        .operation,
+                        root == nil ? .operation : .batch,
                         room: room,
-                        fields: command.signedBytes,
+                        fields: root?.bytes ?? command.signedBytes,
                         signer: command.origin.nodeID,
                         signature: command.signature
                     )
@@ -64,6 +65,8 @@ extension Consensus where Machine == RoomState {
 extension SigningPurpose {
     fileprivate var label: SignatureLabel {
         switch self {
+        case .command: .operation
+        case .batch: .batch
         case .head: .head
         case .relay: .relay
         }

@@ -193,7 +193,7 @@ final class RoomRuntime {
     /// The requests that have no answer yet, oldest first.
     var waitingRequests: [(request: RequestID, isRead: Bool)] { operations.waitingRequests }
 
-    /// Signs a command and gives it to consensus; without a request, nobody waits for the answer.
+    /// Gives a command to consensus; without a request, nobody waits for the answer.
     @discardableResult
     func sequence(
         _ command: RoomCommand,
@@ -202,7 +202,7 @@ final class RoomRuntime {
         for request: RequestID?,
         now: Instant
     ) -> SubmitFailure? {
-        var signed: MeshConsensus.Command = MeshConsensus.Command(
+        let record: MeshConsensus.Command = MeshConsensus.Command(
             type: configuration.features.type(of: command.type),
             level: needsDisk(command, in: session) ? .durable : level,
             requiresPrimary: command.demandsPrimary,
@@ -210,11 +210,11 @@ final class RoomRuntime {
             sequence: operations.nextSequence,
             acknowledgedUpTo: operations.acknowledgedUpTo,
             session: session,
-            payload: command.payload
+            payload: command.payload,
+            signature: []
         )
-        signed.signature = identity.sign(.operation, room: id, signed.signedBytes).bytes
         do {
-            operations.submitted(try consensus.submit(signed, now: now), request: request)
+            operations.submitted(try consensus.submit(record, now: now), request: request)
             return nil
         } catch {
             return .refused(error)
