@@ -147,14 +147,29 @@ struct HistoryModel {
     private mutating func merge(_ loser: Side, into winner: inout Side) {
         let offer = Lineage(views: winner.log.replica.lineage, head: winner.log.head)
         guard let branch = BranchMerger(loser.log).handover(to: offer, nonce: 0, echoed: 0),
-            let handed = BranchMerger(winner.log).read(branch)
+            let handed = try? HandedBranch(
+                branch,
+                pristine: winner.log.pristine,
+                pages: branch.pages.lookUp
+            )
         else { return failures.append("a side cannot hand its branch over") }
         let before = winner
         // A node may miss the merge, whether the new view lists it or not.
         let missing = random.happens(0.2) ? Array(loser.nodes.suffix(1)) : []
         winner.nodes += loser.nodes.dropLast(random.happens(0.5) ? missing.count : 0)
         appendView(to: &winner, merging: loser)
-        winner.log.append(BranchMerger(winner.log).mergeEntry(handed, winner: before.log.epoch))
+        var job = BranchMerger(winner.log).merge(handed)
+        var pages = Log(after: winner.log.replica)
+        guard let record = job.advance(pages: &pages, digest: winner.log.digest) else {
+            return failures.append("a merge without pages takes several steps")
+        }
+        let epoch = winner.log.chain.headPosition.epoch
+        winner.log.append(
+            Entry(
+                position: Position(epoch: epoch, index: winner.log.head + 1),
+                body: .merge(record)
+            )
+        )
         commit(&winner)
         check(spy.history, winner: before, loser: loser)
         guard !missing.isEmpty else { return }

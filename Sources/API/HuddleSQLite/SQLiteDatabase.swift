@@ -44,7 +44,7 @@ final class SQLiteDatabase: StateDatabase {
             var current: StateFile? = file.take()
             if current?.path != path {
                 // Only a write of the whole state can start a file.
-                guard write.snapshots != nil || inode(of: path) != nil else {
+                guard write.replacesAll || inode(of: path) != nil else {
                     throw .missing(path: path)
                 }
                 current = try StateFile(path)

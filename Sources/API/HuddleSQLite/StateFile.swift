@@ -3,9 +3,10 @@ import Huddle
 import MeshConsensus
 import MeshStore
 
-/// Keeps a room's `StoredState` in three tables of blobs; each write is one synced WAL transaction.
+/// Keeps a room's `StoredState` in tables of blobs; each write is one synced WAL transaction.
 ///
-/// The second row of the `header` table counts the writes, as the file's `WriteMark` does.
+/// The second row of the `header` table counts the writes, as the file's `WriteMark` does. The table
+/// `page` is added for the first page. Only rooms of feature level 1 have one, and 1.0 does not open those.
 final class StateFile {
     /// The `user_version` of the files that this version writes.
     private static let format: Int = 1
@@ -16,6 +17,7 @@ final class StateFile {
     private let database: SQLiteConnection
     private let mark: WriteMark
     private var writeCount: UInt64
+    private var hasPages: Bool
     private var nextMarkSync: DispatchTime = DispatchTime(uptimeNanoseconds: 1)
     /// The inodes of the database, its journal and its mark after the first write.
     private var inodes: [UInt64?]?
@@ -42,15 +44,12 @@ final class StateFile {
         }
         if isNew {
             try database.run("BEGIN IMMEDIATE")
-            for table in ["header", "snapshot", "entry"] {
-                try database.run(
-                    "CREATE TABLE \(table) (id INTEGER PRIMARY KEY, bytes BLOB NOT NULL)"
-                )
-            }
+            for table in ["header", "snapshot", "entry"] { try Self.create(table, in: database) }
             try database.run("PRAGMA user_version = \(Self.format)")
             try database.run("COMMIT")
         }
         writeCount = try Self.writeCount(of: database) ?? 0
+        hasPages = try Self.hasPages(database)
     }
 
     /// Whether the files on the disk are still those that are open.
@@ -78,9 +77,15 @@ final class StateFile {
     func write(_ write: StorageWrite) throws(DatabaseError) {
         writeCount &+= 1
         try database.run("BEGIN IMMEDIATE")
-        try replace("header", from: 0, with: [write.header, Array("\(writeCount)".utf8)])
-        if let snapshots = write.snapshots { try replace("snapshot", from: 0, with: snapshots) }
-        try replace("entry", from: write.keptEntries, with: write.entries)
+        let count: [UInt8] = Array("\(writeCount)".utf8)
+        if write.hasOnlyPages {
+            try replace("header", from: 1, with: [count])
+        } else {
+            try replace("header", from: 0, with: [write.header, count])
+            if let snapshots = write.snapshots { try replace("snapshot", from: 0, with: snapshots) }
+            try replace("entry", from: write.keptEntries, with: write.entries)
+        }
+        try writePages(of: write)
         try database.run("COMMIT")
         do {
             try mark.write(writeCount)
@@ -101,6 +106,28 @@ final class StateFile {
 
     private var currentInodes: [UInt64?] { [path, path + "-wal", mark.path].map(inode) }
 
+    private func writePages(of write: StorageWrite) throws(DatabaseError) {
+        if !hasPages {
+            guard !write.pages.isEmpty else { return }
+            try Self.create("page", in: database)
+            hasPages = true
+        }
+        if write.replacesAll { try database.run("DELETE FROM page") }
+        for id in write.droppedPages { try database.run("DELETE FROM page WHERE id = ?1", id) }
+        for page in write.pages {
+            try database.run("INSERT INTO page VALUES (?1, ?2)", page.id, page.bytes)
+        }
+    }
+
+    private static func create(_ table: String, in database: SQLiteConnection) throws(DatabaseError)
+    {
+        try database.run("CREATE TABLE \(table) (id INTEGER PRIMARY KEY, bytes BLOB NOT NULL)")
+    }
+
+    private static func hasPages(_ database: SQLiteConnection) throws(DatabaseError) -> Bool {
+        try !database.run("SELECT name FROM sqlite_master WHERE name = 'page'").isEmpty
+    }
+
     private func replace(
         _ table: String,
         from first: Int,
@@ -120,6 +147,12 @@ final class StateFile {
         state.header = try database.run("SELECT bytes FROM header WHERE id = 0").first ?? []
         state.snapshots = try database.run("SELECT bytes FROM snapshot ORDER BY id")
         state.entries = try database.run("SELECT bytes FROM entry ORDER BY id")
+        if try hasPages(database) {
+            let ids: [[UInt8]] = try database.run("SELECT id FROM page ORDER BY id")
+            for (id, bytes) in zip(ids, try database.run("SELECT bytes FROM page ORDER BY id")) {
+                state.pages[Int(String(decoding: id, as: UTF8.self)) ?? 0] = bytes
+            }
+        }
         return (state, try writeCount(of: database))
     }
 

@@ -6,6 +6,19 @@ struct HandedBranch: Sendable {
     var state: any StateMachine
     var base: (any StateMachine)?
 
+    /// Reads the states of a branch.
+    init(_ branch: Message.Branch, pristine: any StateMachine, pages: PageLookup) throws(WireError)
+    {
+        self.branch = branch
+        state = pristine
+        try state.restore(from: branch.state.raw, pages: pages)
+        guard let bytes = branch.base?.bytes else { return }
+        base = pristine
+        try base?.restore(from: bytes.raw, pages: pages)
+    }
+
+    var pages: PageSet { PageSet(state.pages + (base?.pages ?? [])) }
+
     /// Its whole history.
     var history: Lineage { Lineage(views: branch.views, head: branch.head.index) }
 
@@ -43,7 +56,7 @@ struct BranchMerger {
                 for view in record.views where !views.contains(where: { $0.epoch == view.epoch }) {
                     views.append(view)
                 }
-            case .command, .noop: break
+            case .command, .noop, .page: break
             }
         }
         var index = replica.applied.index + 1
@@ -70,12 +83,14 @@ struct BranchMerger {
         let isReached = log.base == .zero || theirs.covers(log.base)
         let state = replica.machine.snapshot()
         var base: Message.Branch.State?
+        var pages: [any Page] = replica.machine.pages
         if case .at(let position) = fork,
             let checkpoint = source.checkpoints.first(where: { $0.applied == position })
         {
             let bytes = checkpoint.machine.snapshot()
             if bytes.count + state.count <= Self.handedStateBytes {
                 base = .init(position: position, bytes: bytes)
+                pages += checkpoint.machine.pages
             }
         }
         return Message.Branch(
@@ -92,7 +107,8 @@ struct BranchMerger {
             isComplete: isWhole && isReached,
             base: base,
             state: state,
-            absences: replica.absences
+            absences: replica.absences,
+            pages: PageSet(pages)
         )
     }
 
@@ -120,7 +136,7 @@ struct BranchMerger {
             case .merge(let record):
                 isWhole = isWhole && record.isComplete
                 for command in record.commands.reversed() { add(command) }
-            case .view: break
+            case .view, .page: break
             }
         }
         // Those that wait are known beyond the log.
@@ -177,24 +193,8 @@ struct BranchMerger {
         }
     }
 
-    /// Reads the states of a branch; `nil` if they are none.
-    func read(_ branch: Message.Branch) -> HandedBranch? {
-        var handed = HandedBranch(branch: branch, state: source.pristine, base: nil)
-        do {
-            try handed.state.restore(from: branch.state.raw)
-            if let bytes = branch.base?.bytes {
-                var base = source.pristine
-                try base.restore(from: bytes.raw)
-                handed.base = base
-            }
-        } catch {
-            return nil
-        }
-        return handed
-    }
-
-    /// The merge entry of a branch; my log ends with the entry of the view that takes it in.
-    func mergeEntry(_ handed: HandedBranch, winner: Epoch) -> Entry {
+    /// Begins the merge entry of a branch; my log ends with the entry of the view that takes it in.
+    func merge(_ handed: HandedBranch) -> MergeJob {
         var ours = replica
         var verifier: CommandVerifier = source.verifier
         while ours.applied.index < log.head, let entry = log[ours.applied.index + 1] {
@@ -244,8 +244,8 @@ struct BranchMerger {
             fates.append(fate)
         }
         let buried = branch.buried.filter { !ours.isBuried($0) }
-        let plan = ours.machine.plan(
-            LosingBranch(
+        let planner: any MergePlanner = ours.machine.planner(
+            for: LosingBranch(
                 base: base,
                 state: handed.state,
                 members: branch.members.map(\.process),
@@ -255,9 +255,6 @@ struct BranchMerger {
                 history: shared
             )
         )
-        for ((place, _), outcome) in zip(planned, plan.outcomes) {
-            fates[place].outcome = outcome
-        }
         let taken: [LineageView] = branch.views.filter {
             !history.covers(Position(epoch: $0.epoch, index: $0.until))
         }
@@ -266,7 +263,7 @@ struct BranchMerger {
             absences.forget(through: epoch.counter)
         }
         let record = MergeRecord(
-            winner: winner,
+            winner: source.epoch,
             loser: branch.epoch,
             fork: shared.fork ?? .zero,
             head: branch.head,
@@ -276,13 +273,10 @@ struct BranchMerger {
             origins: branch.origins.filter { ours.origins.record(of: $0.origin) != $0 },
             commands: fates,
             isComplete: branch.isComplete,
-            patch: plan.patch,
+            patch: [],
             absences: absences
         )
-        return Entry(
-            position: Position(epoch: ours.applied.epoch, index: log.head + 1),
-            body: .merge(record)
-        )
+        return MergeJob(record, planned: planned.map(\.place), planner: planner)
     }
 
     /// Returns the state at the fork, if either side has kept it.

@@ -29,8 +29,10 @@ package struct ConsensusConfiguration: Sendable {
     package var compactionBytes = 1 << 20
     /// Entries kept behind the slowest live member.
     package var keptEntries = 1024
-    /// Bytes of the log at which a laggard is left to a snapshot.
+    /// Bytes of the log above which it keeps only the entries that a member, a joiner or the disk lacks.
     package var logBytesMaximum = 8 << 20
+    /// Bytes of the log at which those are left to a snapshot too.
+    var laggardBytes: Int { 5 * logBytesMaximum }
     /// Bytes of a snapshot's chunk.
     package var chunkBytes = 16 << 10
     /// How much of its past a process remembers.

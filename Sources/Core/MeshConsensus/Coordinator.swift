@@ -222,9 +222,11 @@ struct Coordinator: Sendable {
             perform(election.tick(prefersQuorum: joiner.prefersQuorum(context), &context))
         }
         perform(joiner.tick(&context))
-        if merges.peer != nil { merges.tick(mergeStatus, &context) }
-        if let branch = pendingBranch.tick(&context) { merge(pending: branch) }
-        Beacons.tick(&context)
+        if merges.isBusy { merges.tick(mergeStatus, &context) }
+        if let branch = pendingBranch.tick(&context) { merge(pending: branch, of: context.me) }
+        server.tick(&context)
+        // A branch that is being merged must not make the winner's members start others.
+        if joiner.target == nil { Beacons.tick(&context) }
         auditor.tick(&context)
         relays.tick(&context)
         drive { $0.tickRequests(&$1) }
@@ -358,6 +360,7 @@ struct Coordinator: Sendable {
     }
 
     private mutating func tickQuorum() {
+        if election.isPlanning { quorum.recordQuorum(now: context.now) }
         let leadsQuorum: Bool = pipeline.leader?.hasQuorum == true
         switch quorum.tick(leadsQuorum: leadsQuorum, election: election, context) {
         case nil: break
@@ -439,7 +442,13 @@ struct Coordinator: Sendable {
         case .offer(.manifest) where election.isFetching(from: process),
             .entries where election.isFetching(from: process):
             perform(election.receive(inbound, electionStatus, &context))
-        case .offer, .entries, .chunk: perform(joiner.receive(inbound, &context))
+        case .page where merges.isFetching(from: process):
+            if let proposal = merges.receive(inbound, mergeStatus, &context) { propose(proposal) }
+        case .offer, .entries, .chunk, .page: perform(joiner.receive(inbound, &context))
+        case .pageRequest(let digests): sendPages(digests, to: process)
+        case .planning where epoch == context.log.promised && epoch.proposer == process.tag:
+            election.extendWait(now: now)
+            quorum.recordQuorum(now: now)
         case .install(let install): receive(install, of: epoch, from: process)
         case .installed, .propose, .reply: drive { $0.receive(inbound, &$1) }
         case .join(let join): receive(join, from: process)
@@ -456,7 +465,7 @@ struct Coordinator: Sendable {
         case .kicked: receiveKicked(inbound)
         case .beacon(let beacon): receive(beacon, from: process)
         case .branch(let branch) where branch.nonce == 0 && context.view?.contains(process) == true:
-            merge(pending: branch)
+            merge(pending: branch, of: process)
         case .mergeOffer, .branch, .mergeEnd:
             if let proposal = merges.receive(inbound, mergeStatus, &context) { propose(proposal) }
         case .head(let head): auditor.receive(head, &context)
@@ -505,6 +514,16 @@ struct Coordinator: Sendable {
         default: break
         }
         drive { $0.receive(inbound, &$1) }
+    }
+
+    private mutating func sendPages(_ digests: [Digest], to process: ProcessID) {
+        pipeline.recordProgress(of: process, now: context.now)
+        membership.recordProgress(of: process, now: context.now)
+        merges.didServePages(to: process, now: context.now)
+        if process == context.view?.leader { pendingBranch.didServePages() }
+        let branches: [Message.Branch] = [merges.handedBranch, context.log.pendingBranch]
+            .compactMap(\.self)
+        server.receive(digests, from: process, branches: branches, &context)
     }
 
     private mutating func receive(_ join: Message.Join, from process: ProcessID) {
@@ -706,9 +725,10 @@ struct Coordinator: Sendable {
         perform(election.propose(proposal, &context))
     }
 
-    private mutating func merge(pending branch: Message.Branch) {
-        guard merges.mayStart(mergeStatus, now: context.now) else { return }
-        if let proposal = PendingBranch.proposal(for: branch, context) { propose(proposal) }
+    private mutating func merge(pending branch: Message.Branch, of process: ProcessID) {
+        if let proposal = merges.receive(pending: branch, from: process, mergeStatus, &context) {
+            propose(proposal)
+        }
     }
 
     /// Writes another leader's view at the end of the log, and confirms it.

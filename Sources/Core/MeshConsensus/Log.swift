@@ -11,13 +11,18 @@ enum EntryBody: Hashable, Sendable {
     /// In a primary view, the leader's word that the oldest unconfirmed command takes effect here;
     /// nothing otherwise.
     case noop
+    /// A page for the next merge entry; its bytes follow the entry's position.
+    case page
 }
 
 /// One entry of the log.
 ///
-/// The bytes, little-endian: kind u8 (1 view, 2 command, 3 merge, 5 noop; 4 trim is reserved) ·
+/// The bytes, little-endian: kind u8 (1 view, 2 command, 3 merge, 5 noop, 6 page; 4 trim is reserved) ·
 /// epoch 16 · index u64 · body. The chain: `hash[i] = H(hash[i-1] ‖ bytes[i])`.
 struct Entry: Hashable, Sendable {
+    /// Kind and position.
+    private static let headerBytes: Int = 25
+
     var position: Position
     var body: EntryBody
     var bytes: [UInt8]
@@ -27,6 +32,7 @@ struct Entry: Hashable, Sendable {
     var isVerified = false
     /// The command that took effect here, if a `noop` confirmed one; set when it is applied.
     var confirmed: Command?
+    private var decodedPage: (any Page)?
 
     init(position: Position, body: EntryBody) {
         self.position = position
@@ -37,9 +43,22 @@ struct Entry: Hashable, Sendable {
         case .command(let command): writer.put(UInt8(2), position, command)
         case .merge(let record): writer.put(UInt8(3), position, record)
         case .noop: writer.put(UInt8(5), position)
+        case .page: writer.put(UInt8(6), position)
         }
         bytes = writer.bytes
     }
+
+    init(position: Position, page: any Page) {
+        self.init(position: position, body: .page)
+        bytes += page.bytes
+        decodedPage = page
+    }
+
+    static func == (left: Entry, right: Entry) -> Bool {
+        left.bytes == right.bytes && left.hash == right.hash
+    }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(bytes) }
 
     /// Decodes an entry that fills `bytes` exactly.
     init(decoding bytes: [UInt8]) throws(WireError) {
@@ -54,6 +73,10 @@ struct Entry: Hashable, Sendable {
         case 2: body = .command(try Command(reading: &reader))
         case 3: body = .merge(try MergeRecord(reading: &reader))
         case 5: body = .noop
+        case 6:
+            body = .page
+            try reader.require(max(reader.remaining, 1))
+            reader.advance(reader.remaining)
         default: throw .unknownType(kind, at: 0)
         }
         try reader.finish()
@@ -65,9 +88,19 @@ struct Entry: Hashable, Sendable {
         switch body {
         case .command(let command): command.proof == nil ? .base : .one
         case .merge(let record): record.commands.contains { $0.command.proof != nil } ? .one : .base
+        case .page: .one
         case .view, .noop: .base
         }
     }
+
+    /// Returns the page, if the entry is a valid one.
+    func page(of machine: any StateMachine) -> (any Page)? {
+        guard case .page = body else { return nil }
+        return decodedPage ?? (try? machine.page(decoding: Array(bytes[Self.headerBytes...])))
+    }
+
+    /// Decodes a page on arrival, because all pages of a merge are applied in one turn.
+    mutating func decodePage(for machine: any StateMachine) { decodedPage = page(of: machine) }
 
     /// The command, if it is one.
     var command: Command? {
@@ -136,6 +169,16 @@ struct Log: Sendable {
         entry.hash = digest(link.bytes)
         byteCount += entry.bytes.count
         entries.append(entry)
+    }
+
+    /// Appends a log that begins at this one's head, without hashing its entries again.
+    mutating func append(contentsOf other: Log) {
+        precondition(
+            other.base.index == head && other.baseHash == headHash,
+            "it continues this log"
+        )
+        entries += other.entries
+        byteCount += other.byteCount
     }
 
     /// Appends a batch's new entries up to the index `last`, if its chain passes through this log's head.

@@ -38,6 +38,7 @@ extension Message {
         case .leave: put(0x1a)
         case .leaveAnswer: put(0x1b)
         case .kicked: put(0x1c)
+        case .planning: put(0x1d)
         case .join(let join): put(0x20, join)
         case .offer(.delta(let genesis, let index)): put(0x21, UInt8(0), genesis, index)
         case .offer(.manifest(let manifest)): put(0x21, UInt8(1), manifest)
@@ -45,6 +46,8 @@ extension Message {
         case .offer(.refusal(let refusal)): put(0x21, UInt8(3), refusal)
         case .chunk(let chunk): put(0x22, chunk)
         case .chunkRequest(let request): put(0x23, request.position, request.first, request.count)
+        case .pageRequest(let digests): put(0x24, digests)
+        case .page(let bytes): put(0x25, bytes)
         case .mergeOffer(let offer): put(0x28, offer.nonce, offer.echoed, offer.summary)
         case .branch(let branch): put(0x2a, branch)
         case .mergeEnd(let nonce): put(0x2b, nonce)
@@ -98,6 +101,7 @@ extension ByteReader {
         case 0x1a: return .leave
         case 0x1b: return .leaveAnswer
         case 0x1c: return .kicked
+        case 0x1d: return .planning
         case 0x20: return try .join(take())
         case 0x21:
             switch try read(UInt8.self) {
@@ -109,6 +113,8 @@ extension ByteReader {
             }
         case 0x22: return try .chunk(take())
         case 0x23: return try .chunkRequest(.init(position: take(), first: take(), count: take()))
+        case 0x24: return try .pageRequest(take(atMost: ConsensusLimits.pagesPerRequest))
+        case 0x25: return try .page(readBlob(limit: ConsensusLimits.entriesBytes))
         case 0x28: return try .mergeOffer(.init(nonce: take(), echoed: take(), summary: take()))
         case 0x2a: return try .branch(take())
         case 0x2b: return try .mergeEnd(nonce: take())

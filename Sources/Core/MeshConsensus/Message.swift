@@ -66,6 +66,10 @@ enum Message: Sendable {
     case offer(Offer)
     case chunk(Chunk)
     case chunkRequest(ChunkRequest)
+    case pageRequest([Digest])
+    case page([UInt8])
+    /// The sender has all promises, and is still working out the merge that follows its view.
+    case planning
     case mergeOffer(MergeOffer)
     case branch(Branch)
     /// The sender is busy with another merge.
@@ -268,6 +272,8 @@ extension Message {
         /// The state at `head`.
         var state: [UInt8]
         var absences: Absences = Absences()
+        /// The pages that both states name, which the receiver fetches; they are not encoded.
+        var pages: PageSet = PageSet()
 
         /// About how many bytes it takes.
         var byteCount: Int {

@@ -53,6 +53,9 @@ struct Replica: Sendable {
         }
         switch entry.body {
         case .noop: return confirm(at: entry.position)
+        case .page:
+            if let page = entry.page(of: machine) { machine.stage(page, at: entry.position) }
+            return .none
         case .merge(let record):
             merge(record, at: entry.position, limits)
             return .merge(record)
@@ -188,7 +191,12 @@ extension Replica {
     }
 
     /// Restores a replica on a pristine machine; throws unless every byte is as it should be.
-    init(restoring bytes: [UInt8], machine: any StateMachine, genesis: Digest) throws(WireError) {
+    init(
+        restoring bytes: [UInt8],
+        machine: any StateMachine,
+        genesis: Digest,
+        pages: PageLookup = PageSet().lookUp
+    ) throws(WireError) {
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
@@ -208,7 +216,7 @@ extension Replica {
             throw .overLimit(UInt64(length), at: reader.offset)
         }
         let state = try reader.readSpan(Int(length))
-        try self.machine.restore(from: state)
+        try self.machine.restore(from: state, pages: pages)
         absences = try Absences(endOf: &reader)
         try reader.finish()
     }

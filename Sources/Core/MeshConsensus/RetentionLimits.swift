@@ -1,4 +1,4 @@
-/// How much of its past a process remembers.
+/// How much of its past a process remembers, and in what parts it handles a large state.
 ///
 /// All members of a room use the same values. Simulations lower them, so that a run of a few seconds
 /// forgets as much as a room does in months. No value may exceed its default, which decoders enforce.
@@ -43,6 +43,19 @@ package struct RetentionLimits: Hashable, Sendable {
     /// The participants of a session that were dropped, and are told of their gap when they return.
     package var droppedParticipants: Int = 256
 
+    /// The bytes above which a page of values is split.
+    package var pageBytes: Int = 4096
+    /// The pages that a download waits for at a time.
+    package var requestedPages: Int = 64
+    /// The bytes of pages that accompany one write to the disk.
+    package var storedPageBytes: Int = 256 << 10
+    /// The bytes of entries between two snapshots on the disk, unless the state is larger.
+    package var snapshotSpacing: Int = 256 << 10
+    /// The keys that one step of a merge handles.
+    package var mergeStepKeys: Int = 2048
+    /// The bytes of values that a merge entry carries itself; more become pages.
+    package var patchBytes: Int = 1 << 20
+
     /// The limits of a real room.
     package static let standard: RetentionLimits = RetentionLimits()
 
@@ -56,7 +69,9 @@ package struct RetentionLimits: Hashable, Sendable {
             ("kicked", \.kicked), ("entries", \.logEntries), ("events", \.recentEntries),
             ("certificates", \.certificates), ("departures", \.departures),
             ("guests", \.temporaryKeys), ("senders", \.departedSenders),
-            ("dropped", \.droppedParticipants),
+            ("dropped", \.droppedParticipants), ("page", \.pageBytes),
+            ("requested", \.requestedPages), ("stored", \.storedPageBytes),
+            ("spacing", \.snapshotSpacing), ("step", \.mergeStepKeys), ("patch", \.patchBytes),
         ]
     }
 }

@@ -27,17 +27,38 @@ package protocol StateMachine: Sendable {
     /// the view of all included.
     func plan(_ branch: LosingBranch) -> MergePlan
 
+    /// Returns a planner that does the same in steps.
+    func planner(for branch: LosingBranch) -> any MergePlanner
+
+    /// Keeps one of a plan's pages, which precede the view of their merge in the log.
+    mutating func stage(_ page: any Page, at position: Position)
+
     /// Takes over what ``plan(_:)`` made; called on every replica, in log order.
     ///
     /// `buried` are the tags of processes that left for good on the losing branch. Bytes that are no
     /// patch change nothing, alike on every replica.
     mutating func merge(_ patch: [UInt8], buried: [UInt64], at position: Position)
 
-    /// The canonical bytes of the state: equal states give equal bytes.
+    /// The canonical bytes of the state, without its pages: equal histories give equal bytes.
     func snapshot() -> [UInt8]
+
+    /// The pages that ``snapshot()`` names.
+    var pages: [any Page] { get }
+
+    /// Reads and hashes a page.
+    func page(decoding bytes: [UInt8]) throws(WireError) -> any Page
 
     /// Replaces the state by the one these bytes describe; called on a pristine machine.
     mutating func restore(from bytes: RawSpan) throws(WireError)
+
+    /// The same for bytes that may name pages; asks for all of them at once, and throws without them.
+    mutating func restore(from bytes: RawSpan, pages: PageLookup) throws(WireError)
+}
+
+/// Plans a merge in steps that are short enough for one turn of a node.
+package protocol MergePlanner: Sendable {
+    /// Returns `nil` until the plan is complete.
+    mutating func step() -> MergePlan?
 }
 
 /// A branch as the state machine of the winner sees it: two states and what led from one to the other.
@@ -81,17 +102,21 @@ package struct LosingBranch: Sendable {
 }
 
 /// What a merge does to the winner's state.
-package struct MergePlan: Sendable {
+package struct MergePlan: MergePlanner {
     /// The fate of each command of the branch, in their order.
     package var outcomes: [MergeOutcome]
     /// For ``StateMachine/merge(_:buried:at:)``; empty if nothing changes.
     package var patch: [UInt8]
+    /// What is too large for the patch; see ``StateMachine/stage(_:at:)``.
+    package var pages: [any Page] = []
 
     /// A plan.
     package init(outcomes: [MergeOutcome], patch: [UInt8]) {
         self.outcomes = outcomes
         self.patch = patch
     }
+
+    package func step() -> MergePlan? { self }
 }
 
 extension StateMachine {
@@ -100,5 +125,23 @@ extension StateMachine {
     /// Equal bytes mean the same.
     package func isSameOutcome(of command: Command, _ left: [UInt8]?, _ right: [UInt8]?) -> Bool {
         left == right
+    }
+
+    // A machine whose state stays small has no pages.
+
+    package var pages: [any Page] { [] }
+
+    package func page(decoding bytes: [UInt8]) throws(WireError) -> any Page {
+        throw .invalid(at: 0)
+    }
+
+    package mutating func restore(from bytes: RawSpan, pages: PageLookup) throws(WireError) {
+        try restore(from: bytes)
+    }
+
+    package func planner(for branch: LosingBranch) -> any MergePlanner { plan(branch) }
+
+    package mutating func stage(_ page: any Page, at position: Position) {
+        preconditionFailure("a machine that decodes pages stages them too")
     }
 }

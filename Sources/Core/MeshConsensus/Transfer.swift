@@ -15,7 +15,7 @@ package struct Transfer: Hashable, Sendable {
     /// Whether the response waits for a commit, and so comes well after the delivery.
     package var awaitsCommit: Bool { if case .command = payload { true } else { false } }
 
-    /// Returns `nil` for a small message that carries neither commands nor log entries.
+    /// Returns `nil` for a small message that carries no commands, log entries or pages.
     init?(_ message: Message, encoded bytes: [UInt8], epoch: Epoch) {
         self.epoch = epoch
         switch message {
@@ -25,6 +25,7 @@ package struct Transfer: Hashable, Sendable {
             payload = .entries(after: batch.previousHash, count: batch.entries.count)
         case .propose(_, let command):
             payload = .command(command.origin, sequence: command.sequence)
+        case .page: payload = .other(hash: SipHash.hash(bytes))
         default:
             guard bytes.count > Limits.controlBytes else { return nil }
             payload = .other(hash: SipHash.hash(bytes))

@@ -165,6 +165,10 @@ package enum ConsensusLimits {
     package static let learners = 64
     /// Bytes of a snapshot that is accepted.
     package static let snapshotBytes = 16 << 20
+    /// Bytes of the pages that a snapshot or a branch may name.
+    package static let pagedBytes: Int = 320 << 20
+    /// Pages of one request, which fits into a datagram.
+    package static let pagesPerRequest: Int = 32
     /// Heads named in a JOIN.
     package static let heads = 12
     /// Signed heads checked in a second: each member's accusation brings two, and the room has room for

@@ -197,7 +197,7 @@ final class RoomStorage {
             if hadFailed || health[.record] != nil || folder?.mayHaveChanged() != false { repair() }
             // After a failure, only a write of the whole state may follow.
             guard health[.record] == nil,
-                health[.state] == nil || hadFailed && write.snapshots != nil
+                health[.state] == nil || hadFailed && write.replacesAll
             else { return completion(false) }
             do throws(DatabaseError) {
                 try database.write(write, to: path)

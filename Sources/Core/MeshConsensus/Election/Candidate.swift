@@ -1,6 +1,6 @@
 import MeshWire
 
-/// Takes a proposal through its phases: pre-vote, prepare, and fetching the best log.
+/// Takes a proposal through its phases: pre-vote, prepare, and fetching the best log or planning a merge.
 struct Candidate: Sendable {
     /// What the election has to do next.
     enum Step {
@@ -23,7 +23,7 @@ struct Candidate: Sendable {
     }
 
     private enum Phase: Equatable {
-        case prevoting, preparing
+        case prevoting, preparing, planning
         case fetching(from: ProcessID)
         case waiting(until: Instant)
     }
@@ -41,12 +41,16 @@ struct Candidate: Sendable {
     /// The promisers whose logs could not be fetched.
     private var unusableSources: [ProcessID] = []
     private var tries: Int = 0
+    /// The merge that is being planned, its pages so far, and the branches that the view continues.
+    private var merge: (job: MergeJob, pages: Log, parents: [Epoch])?
 
     init(_ proposal: Proposal, now: Instant) {
         (self.proposal, phaseSince, resendAt) = (proposal, now, now)
     }
 
     var summary: String { "attempt \(epoch) \(phase) members \(proposal.members.count)" }
+
+    var isPlanning: Bool { phase == .planning }
 
     func isFetching(from process: ProcessID) -> Bool { phase == .fetching(from: process) }
 
@@ -58,6 +62,7 @@ struct Candidate: Sendable {
         switch phase {
         case .prevoting: return prevote(wanted, prefersQuorum: prefersQuorum, &context)
         case .preparing: return collectPromises(&context)
+        case .planning: return plan(&context)
         case .waiting(let until): return context.now >= until ? .prepare : .wait
         case .fetching(let source):
             if context.now - phaseSince > context.timeout(.logFetch, for: source) {
@@ -288,8 +293,53 @@ struct Candidate: Sendable {
             proposal.endsWithQuorum(context)
             ? ([], []) : proposal.branches(fetched: fetched, context)
         guard foreign.isEmpty else { return retry(without: foreign) }
-        return proposal.write(epoch, fetched: fetched, parents: parents, &context).map(Step.lead)
-            ?? .backOff
+        guard let branch = proposal.branch else {
+            return proposal.write(epoch, fetched: fetched, parents: parents, &context).map(
+                Step.lead
+            )
+                ?? .backOff
+        }
+        // The plan starts from the state after the view, whose place in the log depends on the plan.
+        var trial: Context = context
+        guard proposal.write(epoch, fetched: nil, parents: parents, &trial) != nil else {
+            return .backOff
+        }
+        let pages: Log = Log(base: context.log.chain.headPosition, hash: context.log.chain.headHash)
+        merge = (BranchMerger(trial.log).merge(branch), pages, parents)
+        enter(.planning, now: context.now)
+        return plan(&context)
+    }
+
+    // MARK: Planning a merge
+
+    private mutating func plan(_ context: inout Context) -> Step {
+        guard case (var job, var pages, let parents)? = merge.take() else { return .abandon }
+        guard let record = job.advance(pages: &pages, digest: context.log.digest) else {
+            merge = (job, pages, parents)
+            guard context.now >= resendAt else { return .wait }
+            resendAt = context.now + Timeout.planning
+            for process in proposal.asked where process != context.me {
+                context.send(.planning, to: process, epoch: epoch)
+            }
+            return .wait
+        }
+        // Only the leader of a view may add entries to it.
+        guard context.log.chain.headHash == pages.baseHash,
+            pages.entries.isEmpty || pages.base.epoch.proposer == context.me.tag
+        else { return .abandon }
+        var next: Context = context
+        next.log.append(contentsOf: pages)
+        guard var install = proposal.write(epoch, fetched: nil, parents: parents, &next) else {
+            return .backOff
+        }
+        let entry: Entry = Entry(
+            position: Position(epoch: epoch, index: next.log.head + 1),
+            body: .merge(record)
+        )
+        next.log.append(entry)
+        install.merge = entry
+        context = next
+        return .lead(install)
     }
 
     // MARK: Timing

@@ -38,6 +38,8 @@ struct Election: Sendable {
     init(now: Instant) { promisedAt = now }
 
     var isRunning: Bool { candidate != nil }
+    /// Whether this process has all promises for a merge, and is working out its entry.
+    var isPlanning: Bool { candidate?.isPlanning == true }
     var summary: String? { candidate?.summary }
 
     /// Returns whether an epoch is so far ahead that it could exhaust the counter.

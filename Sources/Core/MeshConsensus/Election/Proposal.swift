@@ -30,7 +30,7 @@ struct Proposal: Sendable {
     /// Processes that are out for good with this view.
     private let departed: [ProcessID]
     /// The losing branch that the view merges.
-    private let branch: HandedBranch?
+    let branch: HandedBranch?
 
     init(
         _ reason: Reason,
@@ -193,16 +193,12 @@ struct Proposal: Sendable {
             primary: isPrimary,
             forced: isOverruled || context.log.policy.isMajority && !isPrimary
         )
-        var install: Message.Install = Message.Install(
+        let install: Message.Install = Message.Install(
             previous: context.log.chain.headPosition,
             previousHash: view.startHash,
             entry: Entry(position: start, body: .view(view))
         )
         context.log.append(install.entry)
-        if let branch {
-            install.merge = BranchMerger(context.log).mergeEntry(branch, winner: context.log.epoch)
-            if let merge = install.merge { context.log.append(merge) }
-        }
         return install
     }
 

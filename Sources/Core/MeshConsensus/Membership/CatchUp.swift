@@ -26,13 +26,16 @@ struct CatchUp: Sendable {
         case switchState(to: Replica, Message.Install, leader: ProcessID)
     }
 
-    private enum Phase { case asking, entries, chunks }
+    private enum Phase { case asking, entries, chunks, pages }
 
     let source: ProcessID
     /// The promised view; `nil` for a learner.
     let target: Message.Install?
     private var phase: Phase = .asking
     private var download: SnapshotDownload?
+    private var pages: PageDownload = PageDownload()
+    /// Whether the last snapshot had pages, and so takes long to fetch and to store.
+    private var isStateLarge: Bool = false
     private var staged: Log?
     private var stagedBase: Replica?
     private var namesCheckpoints: Bool = true
@@ -58,6 +61,13 @@ struct CatchUp: Sendable {
         phase == .chunks && download?.lacks(chunk) == true
     }
 
+    var fetchedPageBytes: Int { pages.fetchedBytes }
+
+    /// Returns whether a learner waits for its disk, without which it could not answer a PREPARE in time.
+    func isStoring(_ context: Context) -> Bool {
+        target == nil && isStateLarge && context.log.isStoringSnapshot
+    }
+
     mutating func resume(now: Instant) { progressAt = now }
 
     mutating func tick(_ context: inout Context) -> [Action] {
@@ -66,20 +76,27 @@ struct CatchUp: Sendable {
         case .asking: ask(&context)
         case .entries: return fetch(&context)
         case .chunks: requestChunks(&context)
+        case .pages:
+            resendAt = context.now + context.timeout(.chunkResend, for: source)
+            pages.retry(from: source, &context)
         }
         return []
     }
 
-    /// Takes an OFFER, ENTRIES or CHUNK; the log must keep the entries up to `protected`.
+    /// Takes an OFFER, ENTRIES, CHUNK or PAGE; the log must keep the entries up to `protected`.
     mutating func receive(
         _ inbound: Inbound,
         protected: Position,
         _ context: inout Context
     ) -> [Action] {
         switch inbound.message {
-        case .entries(let batch): return receive(batch, inbound, &context)
-        case .chunk(let chunk):
-            guard let replica = receive(chunk, &context) else { return [] }
+        case .entries(var batch):
+            for index in batch.entries.indices {
+                batch.entries[index].decodePage(for: context.log.pristine)
+            }
+            return receive(batch, inbound, &context)
+        case .chunk, .page:
+            guard let replica = receivePart(inbound.message, &context) else { return [] }
             guard let target else { return learn(replica, inbound, keeping: protected, &context) }
             let epoch: Epoch = target.entry.position.epoch
             if replica.applied.epoch == epoch, replica.view?.epoch == epoch {
@@ -165,7 +182,10 @@ struct CatchUp: Sendable {
             context.log.learn(entry)
         }
         // A joiner applies and compacts nothing, so it starts over when its log is too large.
-        guard context.log.chain.byteCount > context.configuration.logBytesMaximum,
+        let limits: ConsensusConfiguration = context.configuration
+        guard
+            context.log.chain.byteCount
+                > (isStateLarge ? limits.laggardBytes : limits.logBytesMaximum),
             context.role == .joining, let genesis = context.log.genesis
         else { return true }
         context.log.start(genesis: genesis, policy: context.log.policy)
@@ -232,6 +252,11 @@ struct CatchUp: Sendable {
 
     private mutating func fetch(_ context: inout Context) -> [Action] {
         guard let log = staged else { return [] }
+        guard !isStoring(context) else {
+            progressAt = context.now
+            resendAt = context.now + Timeout.tick
+            return []
+        }
         guard let target else {
             // A learner tells how far it is, and the answer brings more entries or the view.
             join(heads: [Message.Head(index: log.head, hash: log.headHash)], &context)
@@ -258,20 +283,34 @@ struct CatchUp: Sendable {
 
     // MARK: Snapshots
 
-    /// Takes a chunk, and returns the snapshot once it is complete.
-    private mutating func receive(_ chunk: Message.Chunk, _ context: inout Context) -> Replica? {
-        // The reliable lane loses nothing, so the rest is on its way while any chunk arrives.
+    /// Takes a chunk or a page, and returns the snapshot once it is complete.
+    private mutating func receivePart(_ message: Message, _ context: inout Context) -> Replica? {
+        if case .page(let bytes) = message, phase != .pages || !pages.receive(bytes, context) {
+            return nil
+        }
+        // The reliable lane loses nothing, so the rest is on its way while any part arrives.
         progressAt = context.now
         resendAt = context.now + context.timeout(.chunkResend, for: source)
-        guard download?.add(chunk) == true else { return nil }
-        if download?.request != nil {
-            requestChunks(&context)
-        } else if let replica = download?.restore(for: context.log) {
+        if case .chunk(let chunk) = message {
+            guard download?.add(chunk) == true else { return nil }
+            guard download?.request == nil else {
+                requestChunks(&context)
+                return nil
+            }
+        }
+        if !pages.isWaiting, let replica = download?.restore(for: context.log, pages: &pages) {
             context.statistics.snapshotsTaken += 1
+            isStateLarge = pages.hasPages
+            pages = PageDownload()
             return replica
+        }
+        if pages.isWaiting {
+            phase = .pages
+            pages.requestMore(from: source, &context)
         } else {
             context.statistics.malformed += 1
-            (phase, resendAt) = (.asking, context.now + Timeout.joinRetry)
+            phase = .asking
+            resendAt = context.now + Timeout.joinRetry
         }
         return nil
     }
@@ -297,12 +336,13 @@ struct CatchUp: Sendable {
         {
             return []
         }
-        if phase == .chunks, download?.manifest.position == manifest.position,
+        if phase == .chunks || phase == .pages, download?.manifest.position == manifest.position,
             download?.manifest.digest == manifest.digest
         {
             return []
         }
         (phase, download, progressAt) = (.chunks, fresh, context.now)
+        pages.restart()
         requestChunks(&context)
         return []
     }

@@ -6,7 +6,7 @@ struct Joiner: Sendable {
 
     /// `nil` unless the process has restarted and is in no view yet.
     private(set) var recovery: Recovery?
-    /// When a new chunk of a snapshot last arrived.
+    /// When a new part of a snapshot last arrived, or was being stored.
     private(set) var lastChunk: Instant = .zero
     /// The processes to ask, the next one first.
     private var contacts: [ProcessID] = []
@@ -125,13 +125,14 @@ struct Joiner: Sendable {
 
     mutating func tick(_ context: inout Context) -> [CatchUp.Action] {
         guard let expiry = catchUp?.expiry(context) else { return [] }
+        if catchUp?.isStoring(context) == true { lastChunk = context.now }
         if context.now > expiry { (catchUp, nextAttempt) = (nil, context.now) }
         return handle(catchUp?.tick(&context), &context)
     }
 
     // MARK: Messages
 
-    /// Takes an OFFER, ENTRIES or CHUNK.
+    /// Takes an OFFER, ENTRIES, CHUNK or PAGE.
     mutating func receive(_ inbound: Inbound, _ context: inout Context) -> [CatchUp.Action] {
         guard catchUp?.source == inbound.sender else { return [] }
         if case .chunk(let chunk) = inbound.message {
@@ -139,7 +140,10 @@ struct Joiner: Sendable {
             lastChunk = context.now
         }
         let protected: Position = recovery?.protected ?? .zero
-        return handle(catchUp?.receive(inbound, protected: protected, &context), &context)
+        let fetched: Int? = catchUp?.fetchedPageBytes
+        let actions: [CatchUp.Action]? = catchUp?.receive(inbound, protected: protected, &context)
+        if catchUp?.fetchedPageBytes != fetched { lastChunk = context.now }
+        return handle(actions, &context)
     }
 
     /// Does the joiner's part of the actions, and passes them on.

@@ -44,14 +44,15 @@ struct SnapshotDownload: Sendable {
         return next.isMultiple(of: Self.window) && Int(chunk.index) >= next - Self.window
     }
 
-    /// Returns the state, or `nil` if the chunks are not what the manifest describes.
-    func restore(for log: ReplicatedLog) -> Replica? {
-        let bytes: [UInt8] = chunks.flatMap { $0 ?? [] }
+    /// Returns the state, or `nil` if the chunks are not what the manifest describes or pages are missing.
+    func restore(for log: ReplicatedLog, pages: inout PageDownload) -> Replica? {
+        let bytes: [UInt8] = chunks.reduce(into: []) { $0 += $1 ?? [] }
         guard log.digest(bytes) == manifest.digest,
             let replica = try? Replica(
                 restoring: bytes,
                 machine: log.pristine,
-                genesis: manifest.genesis
+                genesis: manifest.genesis,
+                pages: { pages.lookUp($0, in: log) }
             ), replica.applied == manifest.position, replica.appliedHash == manifest.hash
         else { return nil }
         return replica

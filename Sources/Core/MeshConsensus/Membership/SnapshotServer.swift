@@ -8,6 +8,7 @@ struct SnapshotServer: Sendable {
     private static let pushLimit: UInt64 = 256
 
     private var snapshot: (manifest: Message.Manifest, bytes: [UInt8])?
+    private var pages: PageSet = PageSet()
     private var usedAt: Instant = .zero
 
     /// Answers a JOIN with the best of its heads that this log holds, or with a snapshot.
@@ -70,6 +71,29 @@ struct SnapshotServer: Sendable {
         }
     }
 
+    /// Sends pages of the snapshot or of one of `branches`, and offers a snapshot if some are gone.
+    mutating func receive(
+        _ digests: [Digest],
+        from process: ProcessID,
+        branches: [Message.Branch],
+        _ context: inout Context
+    ) {
+        usedAt = context.now
+        for digest in digests {
+            guard let page = pages[digest] ?? branches.compactMap({ $0.pages[digest] }).first else {
+                return offerSnapshot(to: process, &context)
+            }
+            context.send(.page(page.bytes), to: process)
+        }
+    }
+
+    /// Releases the pages and the entries that nobody has asked for lately.
+    mutating func tick(_ context: inout Context) {
+        guard !pages.isEmpty, context.now - usedAt >= Timeout.snapshotLifetime else { return }
+        self = SnapshotServer()
+        context.log.servedIndex = nil
+    }
+
     /// Offers the last snapshot while it is in use and part of this log, or else a new one.
     private mutating func offerSnapshot(to process: ProcessID, _ context: inout Context) {
         if let manifest = snapshot?.manifest, context.now - usedAt < Timeout.snapshotLifetime,
@@ -89,6 +113,8 @@ struct SnapshotServer: Sendable {
             digest: context.log.digest(bytes)
         )
         (snapshot, usedAt) = ((manifest, bytes), context.now)
+        pages = PageSet(context.log.replica.machine.pages)
+        context.log.servedIndex = pages.isEmpty ? nil : manifest.position.index
         context.statistics.snapshotsServed += 1
         context.send(.offer(.manifest(manifest)), to: process)
     }

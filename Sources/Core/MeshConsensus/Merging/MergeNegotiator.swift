@@ -10,6 +10,7 @@ struct MergeNegotiator: Sendable {
     }
 
     private var negotiation: Negotiation?
+    private var download: BranchDownload = BranchDownload()
     private var backOffUntil: Instant
     private var failures: Int = 0
     private var failedPeer: UInt64?
@@ -19,26 +20,36 @@ struct MergeNegotiator: Sendable {
     // Inlining this crashes the optimizer of Swift 6.3.
     @inline(never) var peer: ProcessID? { negotiation?.peer }
     var verdict: Negotiation.Verdict? { negotiation?.verdict }
+    var isBusy: Bool { peer != nil || download.isRunning }
+    /// The branch that this side hands over, having lost.
+    var handedBranch: Message.Branch? { negotiation?.branch }
 
     func deadline(_ context: Context) -> Instant {
-        guard let deadline = negotiation?.deadline(context) else { return .distantFuture }
-        return context.isLeading ? deadline : context.now
+        guard let deadline = negotiation?.deadline(context) else { return download.deadline }
+        return context.isLeading ? min(deadline, download.deadline) : context.now
     }
 
+    func isFetching(from process: ProcessID) -> Bool { download.source == process }
+
     func mayStart(_ status: Status, now: Instant) -> Bool {
-        status.isSteady && now >= backOffUntil && negotiation == nil
+        status.isSteady && now >= backOffUntil && !isBusy
     }
 
     mutating func start(with process: ProcessID, _ status: Status, _ context: inout Context) {
         guard let view = context.view else { return }
+        download.cancel()
         negotiation = Negotiation(with: process, view: view, &context)
         tick(status, &context)
     }
 
-    mutating func cancel() { negotiation = nil }
+    mutating func cancel() {
+        negotiation = nil
+        download.cancel()
+    }
 
     /// Ends the negotiation, and waits longer after each failure.
     mutating func fail(_ context: inout Context) {
+        download.cancel()
         guard let peer = negotiation.take()?.peer else { return }
         (failedPeer, failures) = (peer.tag, min(failures + 1, 4))
         let pause: Duration = Timeout.mergeBackOff * (1 << failures)
@@ -48,6 +59,7 @@ struct MergeNegotiator: Sendable {
     mutating func didCommitView() { failures = min(failures, 2) }
 
     mutating func tick(_ status: Status, _ context: inout Context) {
+        download.tick(&context)
         guard let expiry = negotiation?.expiry(context) else { return }
         guard context.isLeading, context.log.isActive || status.isElecting || verdict == .lost
         else { return fail(&context) }
@@ -63,12 +75,25 @@ struct MergeNegotiator: Sendable {
     ) -> Proposal? {
         switch inbound.message {
         case .mergeOffer(let offer): receive(offer, from: inbound.sender, status, &context)
-        case _ where status.isElecting || peer != inbound.sender: break
-        case .branch(let branch): return receive(branch, &context)
+        case _ where status.isElecting: break
+        case .page(let bytes):
+            guard let step = download.receivePage(bytes, from: inbound.sender, &context) else {
+                break
+            }
+            negotiation?.didTransferPages(fetchedBytes: download.fetchedBytes, now: context.now)
+            return proposal(after: step, &context)
+        case _ where peer != inbound.sender: break
+        case .branch(let branch):
+            guard negotiation?.expects(branch) == true, context.isUsable, !download.isRunning else {
+                break
+            }
+            negotiation?.didReceiveBranch()
+            return proposal(after: download.start(branch, from: inbound.sender, &context), &context)
         case .mergeEnd(let nonce) where negotiation?.nonce == nonce:
             let pauses: ClosedRange<Duration> =
                 Timeout.shortestBusyBackOff...context.timeout(.longestBusyBackOff)
-            (negotiation, backOffUntil) = (nil, context.now + context.random.duration(in: pauses))
+            cancel()
+            backOffUntil = context.now + context.random.duration(in: pauses)
         default: break
         }
         return nil
@@ -86,7 +111,7 @@ struct MergeNegotiator: Sendable {
         if peer != process {
             // One unresponsive branch must not hold up the others.
             guard status.isSteady, process.tag != failedPeer || context.now >= backOffUntil,
-                negotiation?.yields(to: process) ?? true
+                negotiation?.yields(to: process) ?? !download.isRunning
             else { return context.send(.mergeEnd(nonce: offer.nonce), to: process) }
             start(with: process, status, &context)
         }
@@ -96,16 +121,47 @@ struct MergeNegotiator: Sendable {
         tick(status, &context)
     }
 
-    private mutating func receive(_ branch: Message.Branch, _ context: inout Context) -> Proposal? {
-        guard negotiation?.expects(branch) == true, context.isUsable, let view = context.view else {
-            return nil
+    /// Takes a member's former branch, and returns the view that merges it unless the log contains that.
+    mutating func receive(
+        pending branch: Message.Branch,
+        from process: ProcessID,
+        _ status: Status,
+        _ context: inout Context
+    ) -> Proposal? {
+        guard mayStart(status, now: context.now), context.log.policy.isMajority,
+            !context.log.hasMerged(branch)
+        else { return nil }
+        return proposal(after: download.start(branch, from: process, &context), &context)
+    }
+
+    mutating func didServePages(to process: ProcessID, now: Instant) {
+        if peer == process, verdict == .lost {
+            negotiation?.didTransferPages(fetchedBytes: 0, now: now)
         }
-        guard let handed = BranchMerger(context.log).read(branch) else {
+    }
+
+    private mutating func proposal(
+        after step: BranchDownload.Step,
+        _ context: inout Context
+    ) -> Proposal? {
+        if case .malformed = step {
             context.statistics.malformed += 1
             fail(&context)
-            return nil
         }
-        negotiation?.didReceiveBranch()
+        guard case .complete(let handed) = step, context.isLeading, context.isUsable,
+            let view = context.view
+        else { return nil }
+        let branch: Message.Branch = handed.branch
+        // The members of a pending branch have left it already.
+        guard branch.nonce != 0 else {
+            return Proposal(
+                .merge,
+                members: view.members,
+                proof: [branch.epoch],
+                branch: handed,
+                context
+            )
+        }
         var members: [Member] = view.members
         for member in branch.members
         where members.count < Limits.members && !context.log.replica.isBuried(member.process.tag)

@@ -19,8 +19,10 @@ struct Negotiation: Sendable {
     /// Whether the peer has repeated ``nonce``, and so has the summary.
     private var isEchoed: Bool = false
     /// What the loser hands over, and whether it is on the reliable lane.
-    private var branch: Message.Branch?
+    private(set) var branch: Message.Branch?
     private var isBranchSent: Bool = false
+    /// The bytes of the branch's pages, as far as this side knows them.
+    private var pageBytes: Int = 0
     private let openedAt: Instant
     private var progressAt: Instant
     private var resendAt: Instant
@@ -58,7 +60,9 @@ struct Negotiation: Sendable {
             case .lost: Timeout.branchHandover + transfer
             }
         let slack: Duration = context.peers.largestSlack * (6 + min(bytes / 4096, 256))
-        return min(progressAt + timeout, openedAt + Timeout.longestNegotiation)
+        let longest: Duration =
+            Timeout.longestNegotiation + Timeout.branchTransfer * (pageBytes / 100)
+        return min(progressAt + timeout, openedAt + longest)
             + min(slack, Timeout.longestNegotiationSlack)
     }
 
@@ -78,6 +82,11 @@ struct Negotiation: Sendable {
     }
 
     mutating func didReceiveBranch() { verdict = .won }
+
+    mutating func didTransferPages(fetchedBytes: Int, now: Instant) {
+        pageBytes = branch?.pages.byteCount ?? fetchedBytes
+        progressAt = now
+    }
 
     mutating func receiveKeepAlive(_ nonce: UInt64, now: Instant) {
         if nonce == peerNonce { progressAt = now }

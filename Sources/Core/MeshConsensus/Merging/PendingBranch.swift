@@ -10,16 +10,6 @@ struct PendingBranch: Sendable {
     private(set) var nextOffer: Instant = .distantFuture
     private var offerCount: Int = 0
 
-    /// Returns the view that merges a member's former branch, unless the log contains that.
-    static func proposal(for branch: Message.Branch, _ context: Context) -> Proposal? {
-        guard context.log.policy.isMajority, !context.log.hasMerged(branch),
-            let view = context.view,
-            let handed = BranchMerger(context.log).read(branch)
-        else { return nil }
-        let proof: [Epoch] = [branch.epoch]
-        return Proposal(.merge, members: view.members, proof: proof, branch: handed, context)
-    }
-
     /// Keeps the current branch before its log is replaced by that of `winner`.
     mutating func keep(leavingFor winner: Replica, _ context: inout Context) {
         guard context.log.policy.isMajority, context.log.pendingBranch == nil,
@@ -36,6 +26,9 @@ struct PendingBranch: Sendable {
         nextOffer = context.log.pendingBranch == nil ? .distantFuture : time
         offerCount = 0
     }
+
+    /// Keeps a slow transfer of the branch's pages from using up its offers.
+    mutating func didServePages() { offerCount = 0 }
 
     /// Offers the branch to the leader when that is due, or returns it if this process is the leader.
     mutating func tick(_ context: inout Context) -> Message.Branch? {

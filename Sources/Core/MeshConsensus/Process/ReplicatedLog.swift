@@ -38,6 +38,8 @@ struct ReplicatedLog: Sendable {
     private var recoveredPromise: Epoch?
     /// The level that the entries have needed so far, committed or not.
     private var entryLevel: FeatureLevel = .base
+    /// The entry after which a joiner needs the log, once it has fetched a large snapshot.
+    var servedIndex: UInt64?
     private var discards: DiscardTracker = DiscardTracker()
     private var writer: LogWriter?
 
@@ -55,7 +57,7 @@ struct ReplicatedLog: Sendable {
         self.retention = retention
         verifier = CommandVerifier(verify: verify, digest: digest)
         replica = Replica(machine: machine, genesis: .zero)
-        writer = owner.isDurable ? LogWriter() : nil
+        writer = owner.isDurable ? LogWriter(limits: retention) : nil
     }
 
     var head: UInt64 { chain.head }
@@ -153,6 +155,12 @@ struct ReplicatedLog: Sendable {
         chain.append(entry, digest: digest)
     }
 
+    /// Appends entries that were staged behind this log's head.
+    mutating func append(contentsOf other: Log) {
+        entryLevel = other.entries.reduce(entryLevel) { max($0, $1.level) }
+        chain.append(contentsOf: other)
+    }
+
     /// Appends a leader's new entry, whose signature was verified, and returns its position.
     @discardableResult mutating func sequence(_ body: EntryBody) -> Position {
         let position: Position = Position(epoch: epoch, index: head + 1)
@@ -232,7 +240,12 @@ struct ReplicatedLog: Sendable {
         }
         chain.truncate(after: other.base.index)
         commit = min(commit, head)
-        for entry in other.entries { learn(entry) }
+        guard chain.holds(other.base.index, other.baseHash) else {
+            for entry in other.entries { learn(entry) }
+            return
+        }
+        append(contentsOf: other)
+        for case .view(let next) in other.entries.lazy.map(\.body) { view = next }
     }
 
     /// Returns the commands after `fork` that are neither in another branch nor merged into it.
@@ -296,11 +309,16 @@ struct ReplicatedLog: Sendable {
                 || chain.byteCount > limits.compactionBytes
         else { return }
         var last: UInt64 = replica.applied.index
-        if chain.byteCount < limits.logBytesMaximum {
-            last = min(last, slowest(), checkpoints.first?.applied.index ?? .max)
-            last -= min(last, UInt64(limits.keptEntries))
+        if chain.byteCount < limits.laggardBytes {
+            last = min(last, slowest(), servedIndex ?? .max, writer?.neededIndex ?? .max)
+            var step: Int = chain.entries.count / 4
+            if chain.byteCount < limits.logBytesMaximum {
+                last = min(last, checkpoints.first?.applied.index ?? .max)
+                last -= min(last, UInt64(limits.keptEntries))
+                step = 256
+            }
             // Large steps spread the cost of moving the array.
-            guard last > chain.base.index &+ 256 else { return }
+            guard last > chain.base.index &+ UInt64(step) else { return }
         }
         chain.compact(through: last)
     }
@@ -311,6 +329,8 @@ struct ReplicatedLog: Sendable {
     var isDiskFast: Bool { writer?.isFast == true }
     var isPromiseStored: Bool { writer?.storedPromise ?? promised == promised }
     var storedHead: UInt64 { writer?.storedHead(of: chain) ?? head }
+    /// Whether the disk still lacks the snapshot that this log continues.
+    var isStoringSnapshot: Bool { storedHead < chain.base.index }
     var writeDeadline: Instant? { writer?.deadline }
 
     /// Whether the view's entry is on disk, with the merge entry that may follow it.
@@ -332,7 +352,9 @@ struct ReplicatedLog: Sendable {
         start(genesis: state.header.genesis, policy: state.header.policy)
         (chain, replica, checkpoints) = (state.log, state.replica, state.checkpoints)
         commit = max(state.header.commit, replica.applied.index)
-        (view, promised, writer) = (newestView, state.header.promised, LogWriter(state))
+        view = newestView
+        promised = state.header.promised
+        writer = LogWriter(state, limits: retention)
         (isStale, recoveredPromise) = (state.header.isStale, promised)
         pendingBranch = state.header.pendingBranch
         releaseMergedBranch()

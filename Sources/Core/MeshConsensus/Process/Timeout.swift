@@ -143,6 +143,8 @@ struct Timeout: Sendable {
     static let chunkResend: Timeout = Timeout(150, over: 2)
     /// Doubles with each repeated request for the same entries.
     static let repeatedFetch: Duration = .milliseconds(30)
+    /// How often a slow download of pages tells its source that it goes on.
+    static let pageProgress: Duration = .milliseconds(250)
     static let snapshotLifetime: Duration = .seconds(10)
     static let learnerLifetime: Timeout = Timeout(2000, slack: 2)
     static let challengeProbe: Duration = .milliseconds(20)
@@ -186,6 +188,8 @@ struct Timeout: Sendable {
     static let mergeBackOff: Duration = .milliseconds(60)
     static let shortestBusyBackOff: Duration = .milliseconds(30)
     static let longestBusyBackOff: Timeout = Timeout(120, slack: 2)
+    /// How often a leader that is planning a merge tells those who wait for its view.
+    static let planning: Duration = .milliseconds(40)
     static let pendingBranchOffer: Timeout = Timeout(500, slack: 6)
 
     // MARK: Storage

@@ -78,7 +78,7 @@ struct Follower: Sendable {
                 return reject(&context)
             }
             switch entry.body {
-            case .view, .merge: return nil
+            case .view, .merge, .page: return nil
             case .command, .noop: context.log.append(entry)
             }
         }

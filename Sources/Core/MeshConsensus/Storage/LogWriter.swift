@@ -3,6 +3,7 @@ import MeshWire
 /// Keeps a durable process's disk up to date with its log and its promise.
 ///
 /// One write is in flight at a time, and the next takes all that changed meanwhile (group commit).
+/// The pages of a snapshot accompany as many writes as they need.
 struct LogWriter: Sendable {
     /// The contents of the disk as of one write.
     private struct Mark: Equatable, Sendable {
@@ -14,9 +15,7 @@ struct LogWriter: Sendable {
         var isStale: Bool = false
     }
 
-    /// The entries that are written before the next snapshot, unless the last one was larger.
-    private static let snapshotSpacing: Int = 256 << 10
-
+    private let limits: RetentionLimits
     /// When to try again; `nil` unless the last write failed.
     private var retryAt: Instant?
     /// Whether the write in flight has taken too long.
@@ -35,21 +34,34 @@ struct LogWriter: Sendable {
     private var hashes: [Digest] = []
     private var snapshots: Digest = .zero
     private var bytesUntilSnapshot: Int = 0
+    private var snapshot: PendingSnapshot?
+    /// `nil` while the disk's contents are unknown.
+    private var pages: PageLedger?
+    /// The end of the last pending branch whose pages went into a snapshot.
+    private var pagedBranch: Position?
     private var latency: WriteLatency = WriteLatency()
 
     var isFailing: Bool { isHung || retryAt != nil }
     var storedPromise: Epoch { synced.promised }
 
-    init() {}
+    /// The entry after which the log must keep all, because the disk will need them.
+    var neededIndex: UInt64 {
+        min(snapshot?.index ?? .max, hashes.isEmpty ? .max : base + UInt64(hashes.count - 1))
+    }
 
-    init(_ state: RecoveredState) {
+    init(limits: RetentionLimits) { self.limits = limits }
+
+    init(_ state: RecoveredState, limits: RetentionLimits) {
+        self.limits = limits
+        pages = state.storedPages
+        pagedBranch = state.header.pendingBranch?.head
         let promised: Epoch = state.header.promised
         synced = Mark(head: state.log.head, headHash: state.log.headHash, promised: promised)
         writtenCommit = state.header.commit
         base = state.log.base.index
         hashes = [state.log.baseHash] + state.log.entries.map(\.hash)
         snapshots = state.header.snapshots
-        bytesUntilSnapshot = max(Self.snapshotSpacing, state.snapshotBytes) - state.log.byteCount
+        bytesUntilSnapshot = max(limits.snapshotSpacing, state.snapshotBytes) - state.log.byteCount
     }
 
     /// The index up to which `log` is known to be on disk.
@@ -100,22 +112,28 @@ struct LogWriter: Sendable {
         if header.commit != writtenCommit, commitDue == nil {
             commitDue = now + Timeout.commitWrite
         }
-        let isDue: Bool = mark != synced || commitDue ?? .distantFuture <= now
+        let isDue: Bool =
+            mark != synced || commitDue ?? .distantFuture <= now || snapshot != nil
+            || pages?.hasGarbage == true
         guard inFlight == nil, retryAt.map({ $0 <= now }) ?? isDue else { return nil }
+        forgetOutdated(in: log, pendingBranch: header.pendingBranch)
+        // The entries before a view that has not committed may be many, and would be written again.
+        if snapshot == nil, hashes.isEmpty || bytesUntilSnapshot < 0 && isViewCommitted {
+            snapshot = PendingSnapshot(
+                of: replicas(),
+                pendingBranch: header.pendingBranch,
+                genesis: header.genesis
+            )
+        }
+        var write: StorageWrite = continueSnapshot(digest: digest)
+        if hashes.isEmpty {
+            assert(!write.pages.isEmpty && !write.replacesAll)
+            write.id = SipHash.hash(write.pages[0].bytes)
+            inFlight = (write.id, synced, now)
+            return write
+        }
         writtenCommit = header.commit
         commitDue = nil
-        if storedHead(of: log) == 0 { (synced.head, synced.headHash) = (0, .zero) }
-        while let last = hashes.last, !log.holds(base + UInt64(hashes.count - 1), last) {
-            hashes.removeLast()
-        }
-        var write: StorageWrite = StorageWrite(id: 0, header: [], keptEntries: 0, entries: [])
-        if hashes.isEmpty || bytesUntilSnapshot < 0, case let all = replicas(), let last = all.last
-        {
-            write.snapshots = all.map { $0.snapshot(genesis: header.genesis) }
-            let bytes: [UInt8] = Array((write.snapshots ?? []).joined())
-            (base, hashes, snapshots) = (last.applied.index, [last.appliedHash], digest(bytes))
-            bytesUntilSnapshot = max(Self.snapshotSpacing, bytes.count)
-        }
         write.keptEntries = hashes.count - 1
         while let entry = log[base + UInt64(hashes.count)] {
             write.entries.append(entry.bytes)
@@ -127,6 +145,50 @@ struct LogWriter: Sendable {
         write.header = header.encoded(digest: digest)
         write.id = SipHash.hash(write.header.suffix(32))
         inFlight = (write.id, mark, now)
+        return write
+    }
+
+    /// Forgets the stored entries and the pending snapshot, as far as the log has left them behind.
+    private mutating func forgetOutdated(in log: Log, pendingBranch: Message.Branch?) {
+        if storedHead(of: log) == 0 {
+            synced.head = 0
+            synced.headHash = .zero
+        }
+        while let last = hashes.last, !log.holds(base + UInt64(hashes.count - 1), last) {
+            hashes.removeLast()
+        }
+        if let pending = snapshot, !log.holds(pending.index, pending.hash) { snapshot = nil }
+        // A header must not name a branch before the branch's pages are on the disk.
+        let branch: Position? = pendingBranch?.pages.isEmpty == false ? pendingBranch?.head : nil
+        if exchange(&pagedBranch, with: branch) != branch, branch != nil {
+            hashes = []
+            snapshot = nil
+        }
+    }
+
+    /// Starts a write with the next pages, and with the snapshot itself once none is missing.
+    private mutating func continueSnapshot(digest: ([UInt8]) -> Digest) -> StorageWrite {
+        var write: StorageWrite = StorageWrite(id: 0, header: [], keptEntries: 0, entries: [])
+        write.replacesAll = pages == nil
+        var disk: PageLedger = pages.take() ?? PageLedger()
+        defer { pages = disk }
+        write.droppedPages = disk.takeGarbage(limit: 1 + limits.storedPageBytes / limits.pageBytes)
+        guard var pending = snapshot.take() else { return write }
+        // Larger parts are better while no entry can be stored anyway.
+        let budget: Int =
+            write.replacesAll ? .max : limits.storedPageBytes * (hashes.isEmpty ? 8 : 1)
+        write.pages = pending.takePages(budget: budget, for: &disk)
+        guard !pending.hasUnwrittenPages else {
+            snapshot = pending
+            return write
+        }
+        let roots: [UInt8] = pending.roots.reduce(into: []) { $0 += $1 }
+        write.snapshots = pending.roots
+        base = pending.index
+        hashes = [pending.hash]
+        snapshots = digest(roots)
+        bytesUntilSnapshot = max(limits.snapshotSpacing, roots.count + pending.pages.byteCount)
+        disk.keep(only: pending.pages)
         return write
     }
 
@@ -145,7 +207,13 @@ struct LogWriter: Sendable {
         (isHung, wasPaused) = (false, false)
         retryAt = isStored ? nil : now + Timeout.writeRetry
         // After a failure the disk's contents are uncertain, so the retry replaces all of them.
-        if isStored { synced = mark } else { hashes = [] }
+        if isStored {
+            synced = mark
+        } else {
+            hashes = []
+            snapshot = nil
+            pages = nil
+        }
         return true
     }
 }

@@ -7,16 +7,29 @@ package struct StoredState: Hashable, Sendable {
     /// The bases of possible merges, and last the state that ``entries`` continue.
     package var snapshots: [[UInt8]] = []
     package var entries: [[UInt8]] = []
+    /// The pages that the snapshots name, and those of earlier and unfinished ones, by identifier.
+    package var pages: [Int: [UInt8]] = [:]
     /// Whether later writes may have been lost, as with a restored backup; it is not stored itself.
     package var mayBeStale: Bool = false
 
     package init() {}
 
     package mutating func apply(_ write: StorageWrite) {
-        (header, mayBeStale) = (write.header, false)
+        if write.replacesAll { pages = [:] }
+        for id in write.droppedPages { pages[id] = nil }
+        for page in write.pages { pages[page.id] = page.bytes }
+        guard !write.hasOnlyPages else { return }
+        header = write.header
+        mayBeStale = false
         snapshots = write.snapshots ?? snapshots
         entries = entries.prefix(write.keptEntries) + write.entries
     }
+}
+
+/// A ``Page`` on a disk.
+package struct StoredPage: Sendable {
+    package let id: Int
+    package let bytes: [UInt8]
 }
 
 /// One transaction on a ``StoredState``; it must be atomic, and synced before it is reported done.
@@ -31,6 +44,13 @@ package struct StorageWrite: Sendable {
     /// How many stored entries stay; ``entries`` replace the rest.
     package var keptEntries: Int
     package var entries: [[UInt8]]
+    package var pages: [StoredPage] = []
+    package var droppedPages: [Int] = []
+    /// Whether the write depends on nothing that the disk holds, and drops all its pages.
+    package var replacesAll: Bool = false
+
+    /// Whether the header, the snapshots and the entries stay as they are.
+    package var hasOnlyPages: Bool { header.isEmpty }
 }
 
 extension StorageWrite {
@@ -38,6 +58,10 @@ extension StorageWrite {
     package init(replacingAllWith state: StoredState) {
         self.init(id: 0, header: state.header, keptEntries: 0, entries: state.entries)
         snapshots = state.snapshots
+        pages = state.pages.sorted { $0.key < $1.key }.map {
+            StoredPage(id: $0.key, bytes: $0.value)
+        }
+        replacesAll = true
     }
 }
 
@@ -96,6 +120,7 @@ package struct RecoveredState: Sendable {
     let replica: Replica
     let log: Log
     let snapshotBytes: Int
+    let storedPages: PageLedger
 
     /// The kind that the recovering process must have, so that it inherits the stored vote.
     package var kind: ProcessKind { ProcessKind(incarnation: header.incarnation) }
@@ -120,10 +145,29 @@ package struct RecoveredState: Sendable {
         guard digest(Array(stored.snapshots.joined())) == header.snapshots else {
             throw .invalid(at: 0)
         }
+        var pages: PageSet = PageSet()
+        var ledger: PageLedger = PageLedger()
+        for (id, bytes) in stored.pages.sorted(by: { $0.key < $1.key }) {
+            let page: (any Page)? = try? machine.page(decoding: bytes)
+            if let page { pages.insert(page) }
+            ledger.recover(page, id: id)
+        }
+        if let branch = header.pendingBranch, !pages.isEmpty {
+            header.pendingBranch?.pages = try HandedBranch(
+                branch,
+                pristine: machine,
+                pages: pages.lookUp
+            ).pages
+        }
         var replicas: [Replica] = []
         for bytes in stored.snapshots {
             replicas.append(
-                try Replica(restoring: bytes, machine: machine, genesis: header.genesis)
+                try Replica(
+                    restoring: bytes,
+                    machine: machine,
+                    genesis: header.genesis,
+                    pages: pages.lookUp
+                )
             )
         }
         guard let replica = replicas.popLast() else { throw .truncated(at: 0) }
@@ -137,6 +181,9 @@ package struct RecoveredState: Sendable {
             throw .invalid(at: 0)
         }
         (self.header, checkpoints, self.replica, self.log) = (header, replicas, replica, log)
-        snapshotBytes = stored.snapshots.reduce(0) { $0 + $1.count }
+        snapshotBytes =
+            stored.snapshots.reduce(0) { $0 + $1.count }
+            + replica.machine.pages.reduce(0) { $0 + $1.bytes.count }
+        storedPages = ledger
     }
 }

@@ -71,6 +71,6 @@ package final class SimulatedDisk {
         history =
             wasReplicated && isReplicated ? history.suffix(Self.historyLimit - 1) + [contents] : []
         contents.apply(next.write)
-        highestIndex = max(highestIndex, next.head)
+        if !next.write.hasOnlyPages { highestIndex = max(highestIndex, next.head) }
     }
 }
