@@ -345,9 +345,24 @@ extension ValueError: CustomStringConvertible {
             "the value does not match the expected one; its revision is \(current)"
         case .conflict(nil): "no such value"
         case .tooLarge(let limit): "too long: the limit is \(limit) bytes"
-        case .full(let limit): "the session's value store is full: the limit is \(limit)"
+        case .full(let limit):
+            "the session's value store is full: the limit is \(limit)"
+                + Self.explanation(ofLimit: limit)
         case .wrongKind: "the key holds a value of a different type"
         case .failed(let error): error.description
         }
+    }
+
+    private static func explanation(ofLimit limit: Int) -> String {
+        let reason: String =
+            ", because the room is at feature level 0; it holds more once all members run Huddle 1.1 "
+            + "and are online together"
+        for (level, suffix) in [(FeatureLevel.base, reason), (.one, "")] {
+            let limits: StateLimits = StateLimits(level)
+            if limit == limits.keys { return " keys" + suffix }
+            if limit == limits.sessionBytes { return " bytes" + suffix }
+            if limit == limits.roomBytes { return " bytes for the whole room" + suffix }
+        }
+        return ""
     }
 }

@@ -205,7 +205,8 @@ extension Node {
             widenIfStanding(id)
         case .participantAway(let id, _),
             .participantBack(let id, _), .participantReturned(let id, _),
-            .valueChanged(let id, _, _, _), .logAppended(let id, _), .logRolledBack(let id, _),
+            .valueChanged(let id, _, _, _), .valuesReplaced(let id, _, _), .logAppended(let id, _),
+            .logRolledBack(let id, _),
             .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
             .optionsChanged(let id, _), .logReplaced(let id):
             registry[id].apply(event, on: self)

@@ -32,7 +32,7 @@ final class SessionHub {
         let participants: Broadcast<ParticipantChange> = Broadcast(capacity: 4096)
         let participantLists: Broadcast<[Participant]> = Broadcast(capacity: 1)
         let turnover: Broadcast<Turnover> = Broadcast(capacity: 256)
-        let values: Broadcast<ValueChange> = Broadcast(capacity: 4096)
+        let values: ValueFeeds = ValueFeeds()
         let notices: Broadcast<Notice> = Broadcast(capacity: 256)
         let backPressure: Broadcast<BackPressure> = Broadcast(capacity: 256)
         let hosts: Broadcast<HostChange> = Broadcast(capacity: 64)
@@ -196,7 +196,8 @@ final class SessionHub {
             publish(.left(node.participant(who)))
         case .leadChanged: publish(.lead(node.lead(of: key)))
         case .valueChanged(_, let key, let value, _):
-            observers.values.send(ValueChange(key: key, value: value.flatMap(Value.init)))
+            observers.values.send(key, value)
+        case .valuesReplaced(_, let old, let new): observers.values.replace(old, with: new)
         case .logAppended(_, let record):
             let entry = LogEntry(record)
             logHead = LogMark(after: record)

@@ -120,8 +120,8 @@ final class ControlConnection {
 
     func send(_ item: ClientOutput) {
         switch item {
-        case .response(let tag, let listing as StoredValues):
-            for piece in LineEncoder.listing(listing.values, to: tag) {
+        case .response(let tag, let values as StoredValues):
+            for piece in LineEncoder.listing(values.listing, to: tag) {
                 output.append(piece, isBulk: true)
             }
             writeOutput()

@@ -23,12 +23,10 @@ struct LineEncoder {
     }
 
     /// Returns one line in many pieces, so that its text is never in memory as a whole.
-    static func listing(_ values: [StoredValue], to tag: RequestTag) -> [OutputPiece] {
-        let step: Int = 16
-        let parts: [OutputPiece] = stride(from: 0, to: values.count, by: step).map { start in
-            let part: ArraySlice<StoredValue> = values[start...].prefix(step)
-            return OutputPiece(byteCount: part.reduce(0) { $0 + $1.byteCount }) {
-                Array(members(of: Array(part)).dropFirst(start == 0 ? 1 : 0))
+    static func listing(_ listing: ValueListing, to tag: RequestTag) -> [OutputPiece] {
+        let parts: [OutputPiece] = listing.parts.enumerated().map { index, part in
+            OutputPiece(byteCount: part.byteCount) {
+                Array(members(of: StoredValues.values(in: part)).dropFirst(index == 0 ? 1 : 0))
             }
         }
         return [OutputPiece(Array(#"{"ok":true,"values":["#.utf8))] + parts

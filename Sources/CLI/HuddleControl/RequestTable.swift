@@ -177,7 +177,10 @@ package enum RequestTable {
             .listValues(
                 session: fields.text("session"),
                 local: fields.flag("local"),
-                prefix: fields.text("prefix")
+                prefix: fields.text("prefix"),
+                limit: fields.value("limit", "a whole number from 1") {
+                    $0.whole.flatMap { $0 > 0 ? Int($0) : nil }
+                }
             )
         case .importValues:
             .importValues(

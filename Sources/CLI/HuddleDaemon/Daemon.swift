@@ -171,6 +171,7 @@ package actor Daemon: LoopActor {
             problems.append("the room cannot be stored; see 'huddle status'")
         }
         if await node.isStale { problems.append(Node.staleWarning) }
+        problems += StateUsage(await node.usage).warnings
         for line in problems where !loggedProblems.contains(line) { configuration.log(line) }
         loggedProblems = problems
     }

@@ -133,7 +133,11 @@ extension Engine {
             try command.validate()
             let type: UInt16 = configuration.features.type(of: command.type)
             // A stored log outlasts a restart only from level 1 on.
-            if command.type == .append, process.isDurable { raiseLevel(isWaiting: true, now: now) }
+            if command.type == .append && process.isDurable
+                || runtime?.mayOutgrowLevel(command, in: session) == true
+            {
+                raiseLevel(isWaiting: true, now: now)
+            }
             guard reachLevel(forCommandType: type, now: now) else {
                 throw .upgradeNeeded(type: type)
             }

@@ -38,6 +38,8 @@
 //   0x103 declineHosting   empty
 //   0x104 appendCommands   writer u64 · previous u64 · n · n × blob, n ≤ 64
 //   0x105 saveSnapshot     text name · version u32 · mark · blob · replacing position 24
+//   0x106 importValues     number u64 · 0 begin: isReplacing u8 | 1 part: index u32 · as edit
+//                          | 2 commit: parts u32 | 3 cancel
 //   mark                count u64 · position 24
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
 
@@ -60,7 +62,7 @@ extension RoomCommand {
     package init(type number: UInt16, payload: [UInt8]) throws(RoomCommandError) {
         guard let type = CommandType(rawValue: number) else { throw .unknownType(number) }
         do throws(WireError) {
-            let isLarge: Bool = type == .edit || type == .saveSnapshot
+            let isLarge: Bool = type == .edit || type == .saveSnapshot || type == .importValues
             guard payload.count <= (isLarge ? Limits.editBytes : Limits.commandBytes) else {
                 throw .overLimit(UInt64(payload.count), at: 0)
             }
@@ -105,6 +107,9 @@ extension RoomCommand {
         case .saveSnapshot(let snapshot, let previous):
             snapshot.encode(into: &writer)
             writer.write(previous)
+        case .importValues(let number, let step):
+            writer.write(number)
+            step.encode(into: &writer)
         case .acceptMove(let draft, let basis):
             writer.write(draft)
             basis.encode(into: &writer)
@@ -264,11 +269,9 @@ extension RoomCommand {
                 element: try reader.readBlob(limit: most)
             )
         case .edit:
-            var edits: [ValueEdit] = []
-            for _ in 0..<(try reader.readCount(limit: ValueEdit.countLimit)) {
-                edits.append(try ValueEdit(reading: &reader))
-            }
-            command = .edit(edits)
+            command = .edit(try ValueEdit.readList(&reader))
+        case .importValues:
+            command = .importValues(try reader.read(), try ImportStep(reading: &reader))
         case .append:
             command = .append(try reader.readDraft(limit: most))
         case .refuseMove:

@@ -91,6 +91,8 @@ package enum RoomCommand: Hashable, Sendable {
     case appendCommands(CommandBatch)
     /// 0x105: replaces the snapshot that an entry saved, or with zero starts the session's state machine.
     case saveSnapshot(MachineSnapshot, replacing: Position)
+    /// 0x106: a step of the import that the origin has given this number.
+    case importValues(UInt64, ImportStep)
 }
 
 extension RoomCommand {
@@ -142,6 +144,7 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case declineHosting = 0x103
     case appendCommands = 0x104
     case saveSnapshot = 0x105
+    case importValues = 0x106
 }
 
 extension CommandType {
@@ -341,6 +344,7 @@ extension RoomCommand {
         case .declineHosting: .declineHosting
         case .appendCommands: .appendCommands
         case .saveSnapshot: .saveSnapshot
+        case .importValues: .importValues
         }
     }
 
@@ -385,6 +389,9 @@ extension RoomCommand {
                 edits.reduce(0, { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) + 8 })
                     < Limits.editBytes
             else { throw .full(.values, limit: Limits.sessionValueBytes) }
+        case .importValues(_, .part(_, let edits)):
+            guard edits.allSatisfy({ $0.value != nil }) else { throw .invalid }
+            try RoomCommand.edit(edits).validate()
         case .append(let draft), .acceptMove(let draft, _):
             try Self.require(draft.payload.count, atMost: Limits.valueBytes)
         case .refuseMove(_, let note), .rejectMove(_, let note, _):
@@ -406,7 +413,7 @@ extension RoomCommand {
             try Self.require(key.utf8.count, atMost: Limits.keyBytes)
         case .endSession, .join, .leave, .expire, .giveLead, .takeLead, .setLeadMode,
             .removeAttachment, .requestState, .releaseLock, .expireLocks, .raiseLevel,
-            .declineHosting:
+            .declineHosting, .importValues:
             break
         }
     }

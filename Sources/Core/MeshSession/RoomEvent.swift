@@ -41,6 +41,8 @@ package enum RoomEvent: Hashable, Sendable {
     /// A value was written, or removed if `value` is `nil`; `by` is not known after a restore of a
     /// removal.
     case valueChanged(SessionID, key: String, value: StoredValue?, by: ParticipantID?)
+    /// Many values changed in one step; a ``ValueDifference`` lists them without blocking the node.
+    case valuesReplaced(SessionID, old: ValueTable, new: ValueTable)
     /// An entry stands at the end of the session's sequence.
     case logAppended(SessionID, LogRecord)
     /// Entries stand in the sequence no more, oldest first: they were a branch's that lost a merge.

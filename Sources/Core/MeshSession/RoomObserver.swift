@@ -85,6 +85,8 @@ extension RoomEvent {
         switch self {
         case .valueChanged(_, let key, let value, _):
             key.utf8.count + (value?.content.byteCount ?? 0)
+        // Its real size would push the events before it off the record at once.
+        case .valuesReplaced: SessionLimits.recentBytes / 2
         case .logAppended(_, let record) where record.stamp != nil: record.payload.count
         case .activityChanged(_, let activity): activity.byteCount
         case .sessionStarted(let session): session.byteCount

@@ -92,9 +92,12 @@ package struct RoomSession: Hashable, Sendable {
 
     var hostDecliners: [ParticipantID] { participants.filter(\.declinesHosting).map(\.id) }
 
-    /// The bytes of activity, values, journal, log and playback, what ``SessionLimits/stateBytes`` counts.
-    var byteCount: Int {
-        journal.reduce(activity.byteCount + values.byteCount + log.byteCount + playback.byteCount) {
+    /// The bytes of activity, values, journal, log and playback.
+    var byteCount: Int { values.byteCount + otherBytes }
+
+    /// The same without the values.
+    var otherBytes: Int {
+        journal.reduce(activity.byteCount + log.byteCount + playback.byteCount) {
             $0 + $1.entry.byteCount
         }
     }

@@ -161,7 +161,8 @@ extension RoomState {
             let request = StateRequest(sessions[index], by: caller.id, at: position)
             events.append(.stateRequested(record.session, request))
             return .done
-        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .putEphemeral:
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .putEphemeral,
+            .importValues:
             try requireControl(caller, sessionAt: index)
             return try write(command, by: caller.id, sessionAt: index, at: position)
         }
@@ -374,11 +375,11 @@ extension RoomState {
         guard steward == caller.id else { throw .notLead(holder: steward) }
     }
 
-    /// Throws if the room would hold more than its bytes after growing by `growth`.
+    /// Throws if anything but values would take the room past a limit by growing so much.
     func requireRoom(forBytes growth: Int) throws(CommandRefusal) {
-        guard growth <= 0 || byteCount + growth <= SessionLimits.stateBytes else {
-            throw .full(.state, limit: SessionLimits.stateBytes)
-        }
+        guard growth > 0, growth > limits.spaceForOtherData(in: sessions) else { return }
+        let isRoomFull: Bool = limits.usage(of: sessions) + growth > limits.roomBytes
+        throw .full(.state, limit: isRoomFull ? limits.roomBytes : SessionLimits.stateBytes)
     }
 }
 

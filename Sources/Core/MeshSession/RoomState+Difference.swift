@@ -99,7 +99,7 @@ struct RoomDifference {
         if session.lead != old.lead {
             events.append(.leadChanged(id, old: old.lead, new: session.lead, .unobserved))
         }
-        append(session.values, in: id, from: old.values)
+        events += Self.events(from: old.values, to: session.values, in: id)
         append(session.journal, in: id, from: old.journal)
         append(session.log, in: id, from: old.log)
         appendRefusedMoves(of: session, from: old)
@@ -147,18 +147,25 @@ struct RoomDifference {
         }
     }
 
-    private mutating func append(
-        _ values: ValueTable,
-        in id: SessionID,
-        from old: ValueTable
-    ) {
-        for entry in old.entries where values[entry.key] == nil {
-            events.append(.valueChanged(id, key: entry.key, value: nil, by: nil))
+    /// Returns an event for each removal and then for each write, or else one for all.
+    static func events(from old: ValueTable, to new: ValueTable, in id: SessionID) -> [RoomEvent] {
+        var removals: [RoomEvent] = []
+        var writes: [RoomEvent] = []
+        var byteCount: Int = 0
+        for change in ValueDifference(from: old, to: new) {
+            let event: RoomEvent = .valueChanged(
+                id,
+                key: change.key,
+                value: change.new,
+                by: change.new?.author
+            )
+            if change.new == nil { removals.append(event) } else { writes.append(event) }
+            byteCount += change.byteCount
+            guard removals.count + writes.count <= SessionLimits.valueEvents,
+                byteCount <= SessionLimits.recentBytes / 2
+            else { return [.valuesReplaced(id, old: old, new: new)] }
         }
-        for entry in values.entries where old[entry.key] != entry.value {
-            let author = entry.value.author
-            events.append(.valueChanged(id, key: entry.key, value: entry.value, by: author))
-        }
+        return removals + writes
     }
 }
 

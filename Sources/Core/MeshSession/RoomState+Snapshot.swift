@@ -3,6 +3,7 @@
 // tag u64; `position` is 24 bytes.
 //
 //   FE and the feature level u8, unless that is 0
+//   3 and what is held by reference (see PagedValues), if anything is; those sessions have no values below
 //   version u8 (2 if it has leases, else 1) · upgradeNeeded u8 (0 no, 1 yes and the type u16) · leader u64
 //   members, by process:   process · profile · isPresent u8 · changedAt position
 //   sessions, by id:       id 16 · initiator process · startedAt position · lifetime u8
@@ -24,14 +25,50 @@
 //   revisions, unless all are zero:   position … of each journal record, in the order above
 //                                     then, unless all are zero, the broughtAt position of each session
 
+package import MeshConsensus
 import MeshTimeline
 package import MeshWire
 
 extension RoomState {
     /// The canonical bytes of the state.
     package func snapshot() -> [UInt8] {
-        var writer = ByteWriter(capacity: 256 + byteCount)
+        var writer = ByteWriter(capacity: 4096)
         writer.write(level.prefix)
+        let paged: PagedValues = pagedValues
+        if !paged.isEmpty {
+            writer.write(Self.pagedVersion)
+            paged.encode(into: &writer)
+        }
+        var inline: RoomState = self
+        for index in sessions.indices
+        where paged.tables.contains(where: { $0.session == sessions[index].id }) {
+            inline.sessions[index].values = ValueTable()
+        }
+        inline.write(to: &writer)
+        return writer.bytes
+    }
+
+    package var pages: [any Page] { pagedValues.pages }
+
+    package func page(decoding bytes: [UInt8]) throws(WireError) -> any Page {
+        try ValuePage(decoding: bytes, digest: paging.digest)
+    }
+
+    private static let pagedVersion: UInt8 = 3
+
+    /// A table of one page stays inline, which spares a small room the round trip for it.
+    private var pagedValues: PagedValues {
+        let large: [RoomSession] = sessions.filter {
+            level >= .one && $0.values.directory.count > 1
+        }
+        return PagedValues(
+            staged: staged,
+            pendingImport: pendingImport,
+            tables: large.map { PagedTable(session: $0.id, values: $0.values) }
+        )
+    }
+
+    private func write(to writer: inout ByteWriter) {
         writer.write(UInt8(hasLeases ? 2 : 1))
         writer.write(flag: upgradeNeeded != nil)
         if let upgradeNeeded { writer.write(upgradeNeeded) }
@@ -50,19 +87,26 @@ extension RoomState {
         writer.write(conflicts.unlisted)
         if hasLeases { writeLeases(to: &writer) }
         for revision in revisions { writer.write(revision) }
-        return writer.bytes
+    }
+
+    /// Takes over a state that has no pages.
+    package mutating func restore(from snapshot: RawSpan) throws(WireError) {
+        try restore(from: snapshot) { $0.isEmpty ? [] : nil }
     }
 
     /// Takes over the state that `snapshot` holds.
     ///
     /// Throws without a change if the bytes are not canonical or break a limit.
-    package mutating func restore(from snapshot: RawSpan) throws(WireError) {
-        var restored = RoomState(retention, features, digest: digest)
+    package mutating func restore(from snapshot: RawSpan, pages: PageLookup) throws(WireError) {
+        var restored = RoomState(retention, features, paging, digest: digest)
         var reader = ByteReader(snapshot)
         restored.level = FeatureLevel(prefixOf: snapshot)
         guard restored.level <= features.level else { throw .invalid(at: 1) }
         _ = try reader.readBytes(restored.level.prefix.count)
-        let version: UInt8 = try reader.read()
+        var version: UInt8 = try reader.read()
+        let paged: PagedValues? =
+            version == Self.pagedVersion ? try PagedValues(reading: &reader, pages: pages) : nil
+        if paged != nil { version = try reader.read() }
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         if try reader.readFlag() { restored.upgradeNeeded = try reader.read(UInt16.self) }
         restored.leader = try reader.read()
@@ -81,7 +125,7 @@ extension RoomState {
         }
         for _ in 0..<(try reader.readCount(limit: Limits.sessions)) {
             let start = reader.offset
-            let session = try RoomSession(reading: &reader)
+            let session = try RoomSession(reading: &reader, limits: restored.limits, paging)
             if let last = restored.sessions.last, last.id >= session.id {
                 throw .invalid(at: start)
             }
@@ -98,9 +142,18 @@ extension RoomState {
         if version == 2 { try restored.readLeases(&reader) }
         if reader.remaining > 0 { try restored.readRevisions(&reader) }
         try reader.finish()
-        guard restored.byteCount <= SessionLimits.stateBytes else {
+        // Paged values are not counted: consensus bounds them, and refusing a committed state would lose it.
+        guard restored.byteCount <= restored.limits.roomBytes else {
             throw .overLimit(UInt64(restored.byteCount), at: reader.offset)
         }
+        for table in paged?.tables ?? [] {
+            guard restored.level >= .one, let index = restored.sessionIndex(table.session),
+                restored.sessions[index].values.count == 0
+            else { throw .invalid(at: reader.offset) }
+            restored.sessions[index].values = table.values
+        }
+        restored.staged = paged?.staged ?? StagedPages()
+        restored.pendingImport = paged?.pendingImport
         restored.position = nil
         restored.events.removeAll()
         self = restored
@@ -116,7 +169,7 @@ extension RoomState {
     }
 
     private var hasLeases: Bool {
-        locks != LockTable() || sessions.contains { !$0.values.ephemeralKeys.isEmpty }
+        locks != LockTable() || sessions.contains { $0.values.totals.ephemeralCount > 0 }
     }
 
     private func writeLeases(to writer: inout ByteWriter) {
@@ -134,14 +187,16 @@ extension RoomState {
         for session in sessions.indices {
             let entries: [ValueTable.Entry] = sessions[session].values.entries
             var unread: Range<Int> = entries.indices
+            var updates: [ValueTable.Update] = []
             for _ in 0..<(try reader.readCount(limit: entries.count)) {
                 let index: Int = try reader.readCount(limit: entries.count)
                 guard unread.contains(index) else { throw .invalid(at: reader.offset) }
                 var value: StoredValue = entries[index].value
                 value.isEphemeral = true
-                sessions[session].values.set(entries[index].key, to: value)
+                updates.append((entries[index].key, value))
                 unread = index + 1..<entries.count
             }
+            sessions[session].values.apply(updates, paging)
         }
         guard hasLeases else { throw .invalid(at: reader.offset) }
     }
@@ -211,7 +266,8 @@ extension RoomSession {
     }
 
     @_lifetime(reader: copy reader)
-    init(reading reader: inout ByteReader) throws(WireError) {
+    init(reading reader: inout ByteReader, limits: StateLimits, _ paging: Paging) throws(WireError)
+    {
         let start = reader.offset
         let id: SessionID = try reader.read()
         let initiator = try reader.readProcess()
@@ -251,7 +307,7 @@ extension RoomSession {
             kicked.append(try reader.read())
         }
         try readParticipants(&reader, isExtended: isExtended)
-        try readValues(&reader)
+        try readValues(&reader, limits: limits, paging)
         try readJournal(&reader)
         let hasMachine: Bool = isExtended ? try reader.readFlag() : false
         log = try OrderedLog(reading: &reader, hasMachine: hasMachine)
@@ -288,8 +344,13 @@ extension RoomSession {
     }
 
     @_lifetime(reader: copy reader)
-    private mutating func readValues(_ reader: inout ByteReader) throws(WireError) {
-        for _ in 0..<(try reader.readCount(limit: Limits.valueKeys)) {
+    private mutating func readValues(
+        _ reader: inout ByteReader,
+        limits: StateLimits,
+        _ paging: Paging
+    ) throws(WireError) {
+        var entries: [ValueTable.Entry] = []
+        for _ in 0..<(try reader.readCount(limit: limits.valueCount)) {
             let start = reader.offset
             let key = try reader.readString(limit: Limits.keyBytes)
             let value = StoredValue(
@@ -297,9 +358,13 @@ extension RoomSession {
                 version: try reader.readPosition(),
                 author: try reader.read()
             )
-            guard !key.isEmpty, values.append(key, value) else { throw .invalid(at: start) }
+            guard (entries.last?.key ?? "").utf8.lexicographicallyPrecedes(key.utf8) else {
+                throw .invalid(at: start)
+            }
+            entries.append(ValueTable.Entry(key: key, value: value))
         }
-        guard values.byteCount <= Limits.sessionValueBytes else {
+        values = ValueTable(entries, paging)
+        guard values.byteCount <= limits.sessionBytes else {
             throw .overLimit(UInt64(values.byteCount), at: reader.offset)
         }
     }

@@ -1,4 +1,4 @@
-import MeshWire
+package import MeshWire
 
 extension RoomState {
     /// Applies a command of the values; the caller may change them.
@@ -31,7 +31,7 @@ extension RoomState {
             let present = sessions[index].values[key]
             try require(expected, of: present)
             guard present != nil else { return .done }
-            sessions[index].values.remove(key)
+            sessions[index].values.apply([(key, nil)], paging)
             events.append(.valueChanged(sessions[index].id, key: key, value: nil, by: author))
             return .done
         case .add(let key, let amount):
@@ -51,6 +51,8 @@ extension RoomState {
         case .edit(let edits):
             try apply(edits, by: author, sessionAt: index, at: position)
             return .stored(version: position)
+        case .importValues(let number, let step):
+            return try perform(step, ofImport: number, by: author, sessionAt: index, at: position)
         default:
             preconditionFailure("not a command of the values: \(command.type)")
         }
@@ -62,22 +64,22 @@ extension RoomState {
         key: String? = nil,
         sessionAt index: Int
     ) {
-        for key in key.map({ [$0] }) ?? sessions[index].values.ephemeralKeys
-        where sessions[index].values[key]?.isEphemeral(of: owner) == true {
-            sessions[index].values.remove(key)
+        let table: ValueTable = sessions[index].values
+        let keys: [String] = (key.map { [$0] } ?? table.ephemeralEntries.map(\.key)).filter {
+            table[$0]?.isEphemeral(of: owner) == true
+        }
+        sessions[index].values.apply(keys.map { ($0, nil) }, paging)
+        for key in keys {
             events.append(.valueChanged(sessions[index].id, key: key, value: nil, by: nil))
         }
     }
 
-    /// The state as a merge compares it. The owners of ephemeral values write them again if they are missing.
-    var withoutEphemeralValues: RoomState {
-        var state: RoomState = self
-        for index in sessions.indices {
-            for key in sessions[index].values.ephemeralKeys {
-                state.sessions[index].values.remove(key)
-            }
+    /// Replaces a session's values, and records what that changes.
+    mutating func replaceValues(with table: ValueTable, sessionAt index: Int) {
+        let old: ValueTable = exchange(&sessions[index].values, with: table)
+        for event in RoomDifference.events(from: old, to: table, in: sessions[index].id) {
+            events.append(event)
         }
-        return state
     }
 
     /// Checks the limits on the result, so that the order of the edits does not matter.
@@ -87,26 +89,93 @@ extension RoomState {
         sessionAt index: Int,
         at position: Position
     ) throws(CommandRefusal) {
-        var (table, changes): (ValueTable, [RoomEvent]) = (sessions[index].values, [])
-        for edit in edits where edit.value != nil || table[edit.key] != nil {
-            let value: StoredValue? = edit.value.map {
-                StoredValue(content: .bytes($0), version: position, author: author)
-            }
-            if let value { table.set(edit.key, to: value) } else { table.remove(edit.key) }
-            changes.append(
-                .valueChanged(sessions[index].id, key: edit.key, value: value, by: author)
-            )
-        }
-        guard table.count <= Limits.valueKeys else {
-            throw .full(.keys, limit: Limits.valueKeys)
-        }
-        let growth: Int = table.byteCount - sessions[index].values.byteCount
-        guard growth <= 0 || table.byteCount <= Limits.sessionValueBytes else {
-            throw .full(.values, limit: Limits.sessionValueBytes)
-        }
-        try requireRoom(forBytes: growth)
+        var table: ValueTable = sessions[index].values
+        var exists: [[UInt8]: Bool] = [:]
+        let updates: [ValueTable.Update] = edits.filter { edit in
+            let existed: Bool? = exists.updateValue(edit.value != nil, forKey: Array(edit.key.utf8))
+            return edit.value != nil || existed ?? (table[edit.key] != nil)
+        }.map { $0.update(version: position, author: author) }
+        table.apply(updates, paging)
+        try requireRoom(forValues: table.totals, sessionAt: index)
         sessions[index].values = table
-        for change in changes { events.append(change) }
+        for (key, value) in updates {
+            events.append(.valueChanged(sessions[index].id, key: key, value: value, by: author))
+        }
+    }
+
+    private mutating func perform(
+        _ step: ImportStep,
+        ofImport number: UInt64,
+        by author: ParticipantID,
+        sessionAt index: Int,
+        at position: Position
+    ) throws(CommandRefusal) -> CommandResult {
+        let own: ValueImport? = pendingImport.flatMap {
+            $0.owner == author && $0.number == number ? $0 : nil
+        }
+        switch step {
+        case .begin(let isReplacing):
+            pendingImport = ValueImport(
+                into: sessions[index],
+                by: author,
+                number: number,
+                isReplacing: isReplacing
+            )
+        case .part(let part, let edits):
+            guard var next = own, next.partCount == part else { throw .stale }
+            next.add(edits, paging)
+            try requireRoom(forValues: next.table.totals, sessionAt: index)
+            pendingImport = next
+        case .commit(let parts):
+            guard let own, own.partCount == parts else { throw .stale }
+            let table: ValueTable = own.result(
+                replacing: sessions[index].values,
+                at: position,
+                paging
+            )
+            try requireRoom(forValues: table.totals, sessionAt: index)
+            pendingImport = nil
+            replaceValues(with: table, sessionAt: index)
+            return .stored(version: position)
+        case .cancel: if own != nil { pendingImport = nil }
+        }
+        return .done
+    }
+
+    /// Throws if a session's values would grow past a limit by having these totals.
+    private func requireRoom(
+        forValues totals: ValueTotals,
+        sessionAt index: Int
+    ) throws(CommandRefusal) {
+        try limits.growth(
+            from: sessions[index].values.totals,
+            to: totals,
+            space: limits.roomBytes - limits.usage(of: sessions)
+        )
+    }
+
+    /// Returns the most that a command adds to a session's values, or `nil` if it writes none.
+    package func growth(by command: RoomCommand, of id: SessionID) -> ValueTotals? {
+        guard let table = session(id)?.values else { return nil }
+        func growth(_ key: String, _ value: [UInt8]?) -> ValueTotals {
+            let cost: Int? = value.map { ValueTable.cost(key, .bytes($0)) }
+            return (cost.map { ValueTotals(cost: $0, isEphemeral: false) } ?? .zero)
+                - table.totals(of: key)
+        }
+        switch command {
+        case .put(let key, let value), .compareAndSet(let key, _, let value),
+            .putEphemeral(let key, _, let value):
+            return growth(key, value)
+        case .edit(let edits): return edits.reduce(.zero) { $0 + growth($1.key, $1.value) }
+        default: return nil
+        }
+    }
+
+    package func hasSpace(for growth: ValueTotals, in id: SessionID) -> Bool {
+        guard let index = sessionIndex(id) else { return true }
+        return
+            (try? requireRoom(forValues: sessions[index].values.totals + growth, sessionAt: index))
+            != nil
     }
 
     private func require(
@@ -167,20 +236,11 @@ extension RoomState {
         guard content.byteCount <= Limits.valueBytes else {
             throw .tooLarge(limit: Limits.valueBytes)
         }
-        let present = sessions[index].values[key]
-        guard present != nil || sessions[index].values.count < Limits.valueKeys else {
-            throw .full(.keys, limit: Limits.valueKeys)
-        }
-        let freed = present.map { ValueTable.cost(key, $0.content) } ?? 0
-        let growth = ValueTable.cost(key, content) - freed
-        guard growth <= 0 || sessions[index].values.byteCount + growth <= Limits.sessionValueBytes
-        else {
-            throw .full(.values, limit: Limits.sessionValueBytes)
-        }
-        try requireRoom(forBytes: growth)
         var value = StoredValue(content: content, version: position, author: author)
         value.isEphemeral = isEphemeral
-        sessions[index].values.set(key, to: value)
+        let growth: ValueTotals = ValueTotals(key, value) - sessions[index].values.totals(of: key)
+        try requireRoom(forValues: sessions[index].values.totals + growth, sessionAt: index)
+        sessions[index].values.apply([(key, value)], paging)
         events.append(.valueChanged(sessions[index].id, key: key, value: value, by: author))
     }
 }

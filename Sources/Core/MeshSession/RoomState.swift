@@ -29,26 +29,41 @@ package struct RoomState: Sendable {
     /// The last entry that was applied; `nil` from a restore to the next one.
     package internal(set) var position: Position? = .zero
 
+    /// The room has at most one, so that unfinished imports cannot multiply its memory.
+    var pendingImport: ValueImport?
+    var staged: StagedPages = StagedPages()
+
     var events: RecentEvents
+    let paging: Paging
     let retention: Retention
     let features: FeatureSet
     let digest: @Sendable ([UInt8]) -> Digest
 
     /// The state of a room that was just made; `digest` is the room's hash of 32 bytes.
+    ///
+    /// `pageDigest` is another one for pages of values.
     package init(
         retention: RetentionLimits = .standard,
         features: FeatureSet = .current,
-        digest: @escaping @Sendable ([UInt8]) -> Digest
+        digest: @escaping @Sendable ([UInt8]) -> Digest,
+        pageDigest: (@Sendable ([UInt8]) -> Digest)? = nil
     ) {
-        self.init(Retention(retention), features, digest: digest)
+        self.init(
+            Retention(retention),
+            features,
+            Paging(retention, digest: pageDigest ?? digest),
+            digest: digest
+        )
     }
 
     init(
         _ retention: Retention,
         _ features: FeatureSet,
+        _ paging: Paging,
         digest: @escaping @Sendable ([UInt8]) -> Digest
     ) {
         (self.retention, self.features, self.digest) = (retention, features, digest)
+        self.paging = paging
         events = RecentEvents(limit: Int(retention.recentEntries))
     }
 
@@ -112,6 +127,7 @@ package struct RoomState: Sendable {
     /// every replica; nothing traps.
     package mutating func result(of record: Command, at position: Position) -> CommandResult {
         begin(at: position)
+        if !staged.pages.isEmpty { staged = StagedPages() }
         if let type = upgradeNeeded { return .refused(.upgradeNeeded(type: type)) }
         // Every version refuses this alike, whether it knows the type or not.
         guard FeatureLevel(ofCommandType: record.type) <= level else {
@@ -147,6 +163,10 @@ package struct RoomState: Sendable {
 
     mutating func raiseLevel(to next: FeatureLevel) {
         guard next > level else { return }
+        // At level 0, the pages depend on whether a replica has restored a snapshot.
+        for index in sessions.indices where level == .base {
+            sessions[index].values = ValueTable(sessions[index].values.entries, paging)
+        }
         level = next
         for session in sessions { events.append(.sessionChanged(session.id)) }
     }
@@ -154,7 +174,13 @@ package struct RoomState: Sendable {
     mutating func begin(at position: Position) {
         self.position = position
         events.begin(at: position)
+        if let pending = pendingImport, session(pending.session)?.participant(pending.owner) == nil
+        {
+            pendingImport = nil
+        }
     }
+
+    package var limits: StateLimits { StateLimits(level) }
 
     /// The bytes of all sessions.
     var byteCount: Int { sessions.reduce(0) { $0 + $1.byteCount } }

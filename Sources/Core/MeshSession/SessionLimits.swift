@@ -47,12 +47,14 @@ package enum SessionLimits {
     package static let members = Limits.members + absentMembers
     /// Members that are absent and not forgotten yet; the longest absent goes first.
     package static let absentMembers = RetentionLimits.standard.absentMembers
-    /// Bytes of all activities and values of the room, 8 MB (`30-consensus.md` §12).
+    /// Bytes of a room at feature level 0, and from level 1 on of all but its values.
     package static let stateBytes = 8_000_000
     /// The holders and waiters of all locks of a room.
     package static let lockRequests: Int = 1024
     /// Bytes that a stored value costs beside its key and content.
     package static let valueOverheadBytes = 48
+    /// Values that may change in one step with an event each; more make one ``RoomEvent/valuesReplaced(_:old:new:)``.
+    static let valueEvents: Int = 2048
     /// Bytes that these events keep alive.
     package static let recentBytes = 4 << 20
 }

@@ -17,6 +17,9 @@ package struct StoredValue: Hashable, Sendable {
         self.author = author
     }
 
+    /// The value as a merge sees it; the owner of an ephemeral one writes it again if it is missing.
+    var lasting: StoredValue? { isEphemeral ? nil : self }
+
     /// Returns whether it is an ephemeral value of this participant.
     package func isEphemeral(of owner: ParticipantID) -> Bool { isEphemeral && author == owner }
 }

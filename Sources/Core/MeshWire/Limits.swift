@@ -24,13 +24,13 @@ public enum Limits {
     public static let sessions = 16
     /// Participants of a session.
     public static let participants = 64
-    /// Keys of a session's values.
+    /// Keys of a session's values at feature level 0; level 1 allows 100,000.
     public static let valueKeys = 1024
     /// Bytes of a value's key.
     public static let keyBytes = 256
     /// Bytes of a value.
     public static let valueBytes = 16 << 10
-    /// Bytes of all values of a session.
+    /// Bytes of all values of a session at feature level 0; level 1 allows 32 MiB.
     public static let sessionValueBytes = 1 << 20
     /// Bytes of an activity.
     public static let activityBytes = 64 << 10

@@ -51,7 +51,7 @@ enum EngineScenarioEvent: String, ScenarioEvent {
         case .leadChanged: self = .leadChanged
         case .leadModeChanged: self = .leadModeChanged
         case .stateRequested: self = .stateRequested
-        case .valueChanged: self = .valueChanged
+        case .valueChanged, .valuesReplaced: self = .valueChanged
         case .conflictFound: self = .conflictFound
         case .conflictSettled: self = .conflictSettled
         case .logAppended: self = .logAppended

@@ -3,6 +3,7 @@ package enum JSONError: Error, Hashable, Sendable {
     case syntax
     case tooDeep(at: Int)
     case repeatedKey
+    case tooManyElements
 }
 
 extension JSON {
@@ -10,8 +11,17 @@ extension JSON {
     package static let depthMaximum: Int = 16
 
     /// Parses one value from untrusted UTF-8; of a repeated key, the first value counts.
-    package init(parsing bytes: [UInt8], uniqueKeys: Bool = false) throws(JSONError) {
-        self = try JSONParser.parse(bytes, depthLimit: Self.depthMaximum, uniqueKeys: uniqueKeys)
+    package init(
+        parsing bytes: [UInt8],
+        uniqueKeys: Bool = false,
+        arrayLimit: Int = .max
+    ) throws(JSONError) {
+        self = try JSONParser.parse(
+            bytes,
+            depthLimit: Self.depthMaximum,
+            uniqueKeys: uniqueKeys,
+            arrayLimit: arrayLimit
+        )
     }
 }
 
@@ -20,27 +30,34 @@ extension JSON {
 /// `JSONDecoder` finds the type of an untyped value by failing on the others, which costs more than
 /// the rest of a request. It also accepts trailing commas and UTF-16, and hides repeated keys.
 struct JSONParser {
-    private var rest: ArraySlice<UInt8>
+    private let bytes: [UInt8]
     private let depthLimit: Int
+    private let arrayLimit: Int
+    private var offset: Int = 0
     private var hasRepeatedKey: Bool = false
 
     static func parse(
         _ bytes: [UInt8],
         depthLimit: Int,
-        uniqueKeys: Bool = false
+        uniqueKeys: Bool = false,
+        arrayLimit: Int = .max
     ) throws(JSONError) -> JSON {
-        var parser: JSONParser = JSONParser(rest: bytes[...], depthLimit: depthLimit)
-        if bytes.starts(with: [0xef, 0xbb, 0xbf]) { parser.rest.removeFirst(3) }
+        var parser: JSONParser = JSONParser(
+            bytes: bytes,
+            depthLimit: depthLimit,
+            arrayLimit: arrayLimit
+        )
+        if bytes.starts(with: [0xef, 0xbb, 0xbf]) { parser.offset = 3 }
         let value: JSON = try parser.value(depth: 0)
         parser.skipSpaces()
-        guard parser.rest.isEmpty else { throw .syntax }
+        guard parser.offset == bytes.count else { throw .syntax }
         guard !uniqueKeys || !parser.hasRepeatedKey else { throw .repeatedKey }
         return value
     }
 
     private mutating func value(depth: Int) throws(JSONError) -> JSON {
         skipSpaces()
-        guard depth < depthLimit else { throw .tooDeep(at: rest.startIndex) }
+        guard depth < depthLimit else { throw .tooDeep(at: offset) }
         if skip("{") { return try object(depth: depth + 1) }
         if skip("[") { return try array(depth: depth + 1) }
         if skip("\"") { return .string(try string()) }
@@ -68,6 +85,7 @@ struct JSONParser {
     private mutating func array(depth: Int) throws(JSONError) -> JSON {
         var elements: [JSON] = []
         while try hasNext(before: "]", isFirst: elements.isEmpty) {
+            guard elements.count < arrayLimit else { throw .tooManyElements }
             elements.append(try value(depth: depth))
         }
         return .array(elements)
@@ -85,7 +103,7 @@ struct JSONParser {
 
     /// A number without a fraction becomes an integer, if it fits one.
     private mutating func number() throws(JSONError) -> JSON {
-        let start: ArraySlice<UInt8> = rest
+        let start: Int = offset
         _ = skip("-")
         if !skip("0") { try digits() }
         if skip(".") { try digits() }
@@ -93,7 +111,7 @@ struct JSONParser {
             _ = skip("+") || skip("-")
             try digits()
         }
-        let text: String = String(decoding: start[..<rest.startIndex], as: UTF8.self)
+        let text: String = String(decoding: bytes[start..<offset], as: UTF8.self)
         if let whole = Int64(text) { return .integer(whole) }
         guard let value = Double(text), value.isFinite else { throw .syntax }
         return Int64(exactly: value).map(JSON.integer) ?? .number(value)
@@ -109,7 +127,7 @@ struct JSONParser {
         while true {
             let run: ArraySlice<UInt8> = take { $0 >= 0x20 && $0 != 0x22 && $0 != 0x5c }
             guard let valid = String(validating: run, as: UTF8.self) else { throw .syntax }
-            text += valid
+            if text.isEmpty { text = valid } else { text += valid }
             if skip("\"") { return text }
             guard skip("\\") else { throw .syntax }
             text.unicodeScalars.append(try escape())
@@ -117,7 +135,7 @@ struct JSONParser {
     }
 
     private mutating func escape() throws(JSONError) -> Unicode.Scalar {
-        switch rest.popFirst().map(Unicode.Scalar.init) {
+        switch popByte().map(Unicode.Scalar.init) {
         case let same? where same == "\"" || same == "\\" || same == "/": return same
         case "b": return "\u{8}"
         case "f": return "\u{c}"
@@ -140,7 +158,7 @@ struct JSONParser {
     private mutating func codeUnit() throws(JSONError) -> UInt32 {
         var code: UInt32 = 0
         for _ in 0..<4 {
-            guard let byte = rest.popFirst(),
+            guard let byte = popByte(),
                 let digit = Character(Unicode.Scalar(byte)).hexDigitValue
             else { throw .syntax }
             code = code << 4 | UInt32(digit)
@@ -148,10 +166,17 @@ struct JSONParser {
         return code
     }
 
+    private var next: UInt8? { offset < bytes.count ? bytes[offset] : nil }
+
+    private mutating func popByte() -> UInt8? {
+        defer { offset = min(offset + 1, bytes.count) }
+        return next
+    }
+
     private mutating func take(while predicate: (UInt8) -> Bool) -> ArraySlice<UInt8> {
-        let run: ArraySlice<UInt8> = rest.prefix(while: predicate)
-        rest = rest[run.endIndex...]
-        return run
+        let start: Int = offset
+        offset = bytes[start...].firstIndex { !predicate($0) } ?? bytes.count
+        return bytes[start..<offset]
     }
 
     private mutating func expect(_ symbol: Unicode.Scalar) throws(JSONError) {
@@ -160,20 +185,20 @@ struct JSONParser {
     }
 
     private mutating func skip(_ symbol: Unicode.Scalar) -> Bool {
-        guard rest.first == UInt8(ascii: symbol) else { return false }
-        rest.removeFirst()
+        guard next == UInt8(ascii: symbol) else { return false }
+        offset += 1
         return true
     }
 
     private mutating func skip(word: String) -> Bool {
-        guard rest.starts(with: word.utf8) else { return false }
-        rest.removeFirst(word.utf8.count)
+        guard bytes[offset...].starts(with: word.utf8) else { return false }
+        offset += word.utf8.count
         return true
     }
 
     private mutating func skipSpaces() {
-        while let byte = rest.first, byte == 0x20 || byte == 0x09 || byte == 0x0a || byte == 0x0d {
-            rest.removeFirst()
+        while let byte = next, byte == 0x20 || byte == 0x09 || byte == 0x0a || byte == 0x0d {
+            offset += 1
         }
     }
 }

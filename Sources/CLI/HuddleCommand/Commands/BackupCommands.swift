@@ -7,7 +7,7 @@ import MeshStore
 
 /// `huddle values export` and `huddle values import`.
 enum BackupCommands {
-    /// The bytes of encoded values in one request, which leaves room below the limit of a line.
+    /// The bytes of encoded values in one request; a single value may take more, and still fits a line.
     private static let requestBytes: Int = 64 << 10
 
     static func export(to path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
@@ -45,21 +45,31 @@ enum BackupCommands {
             throw unusable("cannot import \(name): \(error.reason.printable)")
         }
         let client: ControlClient = try invocation.connect()
-        var (part, size): ([ValueInfo], Int) = ([], 0)
-        for value in backup.values {
-            let bytes: Int = JSON(encoding: value).description.utf8.count + value.key.utf8.count
-            if size + bytes > requestBytes {
-                try client.ask(.importValues(values: part, more: true))
-                (part, size) = ([], 0)
+        var part: [JSON] = []
+        var size: Int = 0
+        var total: Int = 0
+        for entry in backup.values.map(ValueBackup.entry(for:)) {
+            let bytes: Int = entry.description.utf8.count + 1
+            if size + bytes > requestBytes, !part.isEmpty {
+                let fields: [JSON.Member] = [
+                    JSON.Member("values", .array(part)), JSON.Member("more", true),
+                ]
+                try client.answer(to: client.send(Request.Operation.importValues.rawValue, fields))
+                part = []
+                size = 0
             }
-            (part, size) = (part + [value], size + bytes)
+            part.append(entry)
+            size += bytes
+            total += bytes
         }
         let last: Request = .importValues(
-            values: part,
+            values: backup.values.suffix(part.count),
             session: invocation.value("--session"),
             replace: invocation.has("--replace")
         )
-        try invocation.show(client.ask(last, within: .seconds(30))) { (result: ImportedValues) in
+        // A slow link gets a second for each 32 KiB; the node gives up on a part that stalls.
+        try invocation.show(client.ask(last, within: .seconds(30 + total >> 15))) {
+            (result: ImportedValues) in
             "imported \(counted(result.imported))"
                 + (result.deleted > 0 ? ", and deleted \(result.deleted)" : "")
         }

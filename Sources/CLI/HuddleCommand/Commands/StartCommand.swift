@@ -82,7 +82,7 @@ enum StartCommand {
         } catch {
             let reason =
                 switch error {
-                case .syntax: "syntax error"
+                case .syntax, .tooManyElements: "syntax error"
                 case .repeatedKey: throw Failure.repeatedKey
                 case .tooDeep(let offset):
                     "nesting exceeds \(JSON.depthMaximum) levels at byte \(offset)"

@@ -38,7 +38,9 @@ enum StatusCommand {
             + (node.waitingFor ?? []).map { "waiting for \($0)" }
             + [status.room?.upgradeNote]
             + (status.storageNotes ?? []) + (status.keyChanges ?? []).map(\.message)
-        for case let note? in notes { lines.append("\(Style.yellow("warning")) \(note.printable)") }
+        for note in notes.compactMap(\.self) + (status.room?.usage?.warnings ?? []) {
+            lines.append("\(Style.yellow("warning")) \(note.printable)")
+        }
         guard let room = status.room else {
             lines.append(
                 "\(label("room"))none; run 'huddle join CODE', or 'huddle down' and 'huddle "
@@ -91,6 +93,7 @@ enum StatusCommand {
             let names: String = session.names(among: people).joined(separator: ", ").printable
             lines.append("\(label("session"))\(activity)  \(names)")
         }
+        lines += room.usage.map(describe) ?? []
         if let offers = status.offers {
             let names: [String] = offers.newest.map { "\($0.name) from \($0.from)" }
             lines.append(
@@ -115,6 +118,16 @@ enum StatusCommand {
             )
         }
         return (lines + faults(status)).joined(separator: "\n")
+    }
+
+    /// One line for each session that has values.
+    private static func describe(_ usage: StateUsage) -> [String] {
+        usage.sessions.map { session in
+            let keys: String = session.keys == 1 ? "1 key" : "\(session.keys) keys"
+            let percent: Int = Int(100 * max(usage.fullness(of: session), usage.roomFullness))
+            return
+                "\(label("values"))\(session.name.printable)  \(keys), \((session.bytes + 1023) / 1024) KiB, \(percent) % full"
+        }
     }
 
     /// Who is away: each in a line of its own, or all in one if they are many.

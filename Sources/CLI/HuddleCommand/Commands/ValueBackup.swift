@@ -13,27 +13,29 @@ struct ValueBackup {
     /// Why a file is not a backup.
     struct Problem: Error { let reason: String }
 
-    /// The largest file; a session's values take less, even with every byte escaped in UTF-16.
-    static let byteLimit: Int = 16 << 20
+    /// The largest file; an export takes less, even with every byte escaped.
+    static let byteLimit: Int = 256 << 20
     private static let version: Int64 = 1
 
     let values: [ValueInfo]
 
     /// The file's contents, with one value on each line.
     var text: String {
-        let lines: [String] = values.map { value in
-            let entry: JSON = .record([
-                "key": .string(value.key), "value": value.value.map(JSON.string),
-                "encoding": value.encoding.map(JSON.string),
-            ])
-            return "\n  \(entry)"
-        }
+        let lines: [String] = values.map { "\n  \(Self.entry(for: $0))" }
         return #"{"version":\#(Self.version),"values":["# + lines.joined(separator: ",") + "\n]}\n"
+    }
+
+    /// Returns a value as the file and a request have it.
+    static func entry(for value: ValueInfo) -> JSON {
+        .record([
+            "key": .string(value.key), "value": value.value.map(JSON.string),
+            "encoding": value.encoding.map(JSON.string),
+        ])
     }
 }
 
 extension ValueBackup {
-    /// Reads a backup, or the output of `huddle values list --json`; the values come out in hexadecimal.
+    /// Reads a backup, or the output of `huddle values list --json`.
     init(parsing bytes: [UInt8]) throws(Problem) {
         let json: JSON = try Self.parse(bytes)
         if let version = json["version"], version.whole != Self.version {
@@ -44,12 +46,9 @@ extension ValueBackup {
         guard let entries = json["values"]?.elements else {
             throw Problem(reason: "it has no list named 'values'")
         }
-        guard entries.count <= Limits.valueKeys else {
-            throw Problem(
-                reason: "it has \(entries.count) values, and a session holds \(Limits.valueKeys)"
-            )
-        }
-        var (values, keys): ([ValueInfo], Set<[UInt8]>) = ([], [])
+        var values: [ValueInfo] = []
+        var keys: Set<[UInt8]> = Set(minimumCapacity: entries.count)
+        var byteCount: Int = 0
         for (index, entry) in entries.enumerated() {
             guard let key = entry["key"]?.text, (1...Limits.keyBytes).contains(key.utf8.count)
             else {
@@ -60,7 +59,20 @@ extension ValueBackup {
             guard keys.insert(Array(key.utf8)).inserted else {
                 throw Problem(reason: "the key '\(key)' occurs twice")
             }
-            values.append(ValueInfo(key: key, bytes: try Self.value(of: entry, key: key)))
+            byteCount += Values.cost(of: key, byteCount: try Self.byteCount(of: entry, key: key))
+            guard byteCount <= Values.Usage.largest.byteLimit else {
+                throw Problem(
+                    reason:
+                        "its values exceed the \(Values.Usage.largest.byteLimit >> 20) MiB that a session holds"
+                )
+            }
+            values.append(
+                ValueInfo(
+                    importing: key,
+                    value: entry["value"]?.text,
+                    encoding: entry["encoding"]?.text
+                )
+            )
         }
         self.values = values
     }
@@ -70,21 +82,28 @@ extension ValueBackup {
         let isWide: Bool = bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff])
         guard
             let text = isWide
-                ? String(bytes: bytes, encoding: .utf16) : String(validating: bytes, as: UTF8.self)
-        else { throw Problem(reason: "it is not UTF-8") }
+                ? String(bytes: bytes, encoding: .utf16).map({ Array($0.utf8) }) : bytes
+        else {
+            throw Problem(reason: "it is not UTF-8")
+        }
+        let limit: Int = Values.Usage.largest.keyLimit
         do {
-            let body: [UInt8] = Array(text.utf8)
-            let start: Int = body.starts(with: [0xef, 0xbb, 0xbf]) ? 3 : 0
-            return try JSON(parsing: Array(body[start...]), uniqueKeys: true)
+            return try JSON(parsing: text, uniqueKeys: true, arrayLimit: limit)
         } catch {
-            throw Problem(
-                reason: error == .repeatedKey
-                    ? "an object has the same field twice" : "it is not complete, valid JSON"
-            )
+            let reason: String =
+                switch error {
+                case .repeatedKey: "an object has the same field twice"
+                case .tooManyElements:
+                    "it has more than \(limit) values, and a session holds \(limit)"
+                case _ where String(validating: text, as: UTF8.self) == nil: "it is not UTF-8"
+                case .syntax, .tooDeep: "it is not complete, valid JSON"
+                }
+            throw Problem(reason: reason)
         }
     }
 
-    private static func value(of entry: JSON, key: String) throws(Problem) -> [UInt8] {
+    /// Checks an entry, and returns the size of its value.
+    private static func byteCount(of entry: JSON, key: String) throws(Problem) -> Int {
         let known: [String] = ["key", "value", "encoding", "revision"]
         if let field = entry.members?.first(where: { !known.contains($0.key) }) {
             throw Problem(reason: "the entry of '\(key)' has the unknown field '\(field.key)'")
@@ -92,20 +111,20 @@ extension ValueBackup {
         guard let text = entry["value"]?.text else {
             throw Problem(reason: "the entry of '\(key)' needs a 'value' in quotes")
         }
-        let decoded: [UInt8]?
+        let count: Int?
         switch entry["encoding"] ?? .null {
-        case .null: decoded = Array(text.utf8)
-        case .string("hex"): decoded = bytes(hexadecimal: text)
+        case .null: count = text.utf8.count
+        case .string("hex"): count = bytes(hexadecimal: text)?.count
         default: throw Problem(reason: "the 'encoding' of '\(key)' must be hex, or absent")
         }
-        guard let decoded else {
+        guard let count else {
             throw Problem(
                 reason: "the value of '\(key)' needs two hexadecimal digits for each byte"
             )
         }
-        guard decoded.count <= Limits.valueBytes else {
+        guard count <= Limits.valueBytes else {
             throw Problem(reason: "the value of '\(key)' has more than \(Limits.valueBytes) bytes")
         }
-        return decoded
+        return count
     }
 }

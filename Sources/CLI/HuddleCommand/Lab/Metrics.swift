@@ -11,6 +11,7 @@ struct Metrics {
     init(_ snapshot: NodeSnapshot, isOpenMetrics: Bool) {
         self.isOpenMetrics = isOpenMetrics
         addRoom(snapshot.status)
+        if let usage = snapshot.status.room?.usage { addUsage(usage) }
         addPeers(snapshot.peers)
         addMessages(snapshot.status.messages)
         addFaults(snapshot.status.faults?.active ?? [])
@@ -33,6 +34,31 @@ struct Metrics {
         )
         gauge("conflicts", "Conflicts that are not acknowledged.", status.room?.conflicts ?? 0)
         gauge("sessions", "Active sessions.", status.sessions.count)
+    }
+
+    private mutating func addUsage(_ usage: StateUsage) {
+        let gauges: [(name: String, help: String, value: Double)] = [
+            (
+                "state_full_ratio", "Largest share of a limit of the state that is used.",
+                usage.fullness
+            ),
+            ("state_bytes", "Size of the room's state.", Double(usage.bytes)),
+            ("state_limit_bytes", "Limit of the room's state.", Double(usage.byteLimit)),
+            ("values_limit_keys", "Limit of a session's keys.", Double(usage.sessionKeyLimit)),
+            ("values_limit_bytes", "Limit of a session's values.", Double(usage.sessionByteLimit)),
+        ]
+        for gauge in gauges { add(gauge.name, gauge.help, [([:], gauge.value)]) }
+        func each(_ name: String, _ help: String, _ value: KeyPath<StateUsage.Session, Int>) {
+            add(
+                name,
+                help,
+                usage.sessions.map {
+                    (["session": $0.name, "id": $0.id], Double($0[keyPath: value]))
+                }
+            )
+        }
+        each("values_keys", "Keys of a session.", \.keys)
+        each("values_bytes", "Size of a session's values.", \.bytes)
     }
 
     private mutating func addPeers(_ peers: [PeerInfo]) {

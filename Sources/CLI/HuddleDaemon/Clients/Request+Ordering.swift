@@ -29,7 +29,7 @@ extension Request {
     /// Whether it must wait for the connection's earlier writes: to read them, or to pass them on with a lock.
     var followsWrites: Bool {
         switch self {
-        case .getValue(_, _, let local), .listValues(_, let local, _): local != true
+        case .getValue(_, _, let local), .listValues(_, let local, _, _): local != true
         case .checkLock(_, let confirm): confirm == true
         case .releaseLock: true
         default: readsBeforeWriting
@@ -43,7 +43,8 @@ extension Request {
         case .setValue(_, _, _, let ifAbsent, let value, let revision, _, _),
             .deleteValue(_, _, let ifAbsent, let value, let revision):
             [ifAbsent == true, value != nil, revision != nil].count { $0 } > 1
-        case .importValues(_, _, let replace, _): replace == true
+        // A large import takes many commands, which later writes must not overtake.
+        case .importValues(_, _, _, let more): more != true
         default: false
         }
     }

@@ -17,7 +17,7 @@ actor RequestRouter: LoopActor {
     private let leases: ClientLeases
     private let access: FileAccess
     /// The parts of a `values.import` so far.
-    private var importBatch: ImportBatch = ImportBatch()
+    private var importBatch: ImportBatch
     /// The chat's history, which must follow the response to its subscription.
     private var history: [ChatEvent] = []
 
@@ -26,6 +26,7 @@ actor RequestRouter: LoopActor {
     init(_ services: Services, isOwner: Bool, onDown: @escaping @Sendable () -> Void) {
         (self.services, self.onDown, loop) = (services, onDown, services.node.loop)
         watches = ValueWatches(node: services.node, rooms: services.rooms)
+        importBatch = ImportBatch(quota: services.values.importQuota)
         leases = ClientLeases(node: services.node)
         access = FileAccess(isOwner: isOwner, node: services.node)
     }
@@ -177,8 +178,13 @@ actor RequestRouter: LoopActor {
 
         case .getValue(let key, let session, let local):
             return try await values.get(key, in: session, isLocal: local == true)
-        case .listValues(let session, let local, let prefix):
-            return try await values.list(in: session, isLocal: local == true, prefix: prefix ?? "")
+        case .listValues(let session, let local, let prefix, let limit):
+            return try await values.list(
+                in: session,
+                isLocal: local == true,
+                prefix: prefix ?? "",
+                limit: limit ?? .max
+            )
         case .importValues(let part, let session, let replace, let more):
             guard let batch = try collect(part, isLast: more != true) else { break }
             return try await values.apply(batch, in: session, replacing: replace == true, client)
@@ -278,8 +284,8 @@ actor RequestRouter: LoopActor {
     /// Adds a part to the import, and returns the whole after the last one.
     private func collect(_ values: [ValueInfo], isLast: Bool) throws -> ImportBatch? {
         try Task.checkCancellation()
-        defer { if isLast { importBatch = ImportBatch() } }
-        try importBatch.add(values)
+        defer { if isLast { importBatch = ImportBatch(quota: services.values.importQuota) } }
+        try importBatch.add(values, within: node.assumeIsolated { $0.usage.emptySession })
         return isLast ? importBatch : nil
     }
 }

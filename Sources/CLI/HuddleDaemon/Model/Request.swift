@@ -48,7 +48,7 @@ package enum Request: Encodable, Sendable {
     case removeFile(file: String)
     case listFiles(ids: [String]? = nil)
     case getValue(key: String, session: String? = nil, local: Bool? = nil)
-    case listValues(session: String?, local: Bool?, prefix: String? = nil)
+    case listValues(session: String?, local: Bool?, prefix: String? = nil, limit: Int? = nil)
     case importValues(
         values: [ValueInfo],
         session: String? = nil,

@@ -67,6 +67,7 @@ package struct Status: Codable, Sendable {
         package var survivorMilliseconds: Int64?
         /// Present if no other member was ever in it.
         package var wasAlwaysAlone: Bool?
+        package var usage: StateUsage?
 
         /// Says who keeps the room from using the features of a later version, if anybody does.
         package var upgradeNote: String? {

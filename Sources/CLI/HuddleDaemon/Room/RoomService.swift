@@ -200,7 +200,7 @@ actor RoomService: LoopActor {
     }
 
     private func hasValues(_ room: Room) async -> Bool {
-        for session in await room.sessions where await !session.values.all.isEmpty { return true }
+        for session in await room.sessions where await !session.values.isEmpty { return true }
         return false
     }
 

@@ -171,7 +171,8 @@ struct StatusService: Sendable {
             heldBackBy: lagging.isEmpty ? nil : lagging,
             waitsFor: waitsFor,
             survivorMilliseconds: room.policy.survivorMilliseconds,
-            wasAlwaysAlone: node.wasAlwaysAlone ? true : nil
+            wasAlwaysAlone: node.wasAlwaysAlone ? true : nil,
+            usage: StateUsage(node.usage)
         )
     }
 

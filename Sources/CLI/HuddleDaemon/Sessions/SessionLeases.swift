@@ -50,7 +50,7 @@ actor SessionLeases: LoopActor {
             return
         }
         for id in leases.keys.sorted() {
-            guard let session = leases[id]?.session, await session.values.all.isEmpty,
+            guard let session = leases[id]?.session, await session.values.isEmpty,
                 let lease = leases[id], lease.uses == 0, lease.leaving == nil
             else { continue }
             leases[id]?.leaving = Task {

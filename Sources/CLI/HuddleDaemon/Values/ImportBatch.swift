@@ -1,46 +1,85 @@
 import Huddle
 import MeshWire
+import Synchronization
+
+/// Bounds the memory of the imports that all clients have begun.
+final class ImportQuota: Sendable {
+    /// One import's part, which is free again when this is released.
+    final class Share: Sendable {
+        private let quota: ImportQuota
+        private let byteCount: Atomic<Int> = Atomic(0)
+
+        init(of quota: ImportQuota) { self.quota = quota }
+
+        deinit { quota.used.subtract(byteCount.load(ordering: .relaxed), ordering: .relaxed) }
+
+        /// Adds to the share, and returns whether all imports are still within the quota.
+        func grow(by count: Int) -> Bool {
+            byteCount.add(count, ordering: .relaxed)
+            return quota.used.add(count, ordering: .relaxed).newValue <= ImportQuota.limit
+        }
+    }
+
+    private static let limit: Int = 2 * Values.Usage.largest.byteLimit
+
+    private let used: Atomic<Int> = Atomic(0)
+}
 
 /// The values of an import, which may take several requests because a line is short.
-struct ImportBatch {
-    private(set) var edits: [(key: String, value: [UInt8]?)] = []
+struct ImportBatch: Sendable {
+    private(set) var entries: [(key: String, value: [UInt8])] = []
     /// Keys are equal only if their bytes are.
     private var keys: Set<[UInt8]> = []
     private var byteCount: Int = 0
+    private let quota: ImportQuota
+    private let share: ImportQuota.Share
     /// The first fault; it fails all later parts too, so that the rest is never written alone.
     private var failure: (any Error)?
 
-    func contains(_ key: String) -> Bool { keys.contains(Array(key.utf8)) }
+    init(quota: ImportQuota) {
+        self.quota = quota
+        share = ImportQuota.Share(of: quota)
+    }
 
-    mutating func add(_ values: [ValueInfo]) throws {
+    mutating func add(_ values: [ValueInfo], within limits: Values.Usage) throws {
         if let failure { throw failure }
         do {
-            for value in values {
-                let bytes: [UInt8]? = try value.value.map {
-                    try ValueInfo.bytes(of: $0, encoding: value.encoding)
-                }
-                try add(value.key, bytes)
-            }
+            for value in values { try add(value, within: limits) }
         } catch {
-            self = ImportBatch()
+            self = ImportBatch(quota: quota)
             failure = error
             throw error
         }
     }
 
-    private mutating func add(_ key: String, _ value: [UInt8]?) throws(ControlFailure) {
-        guard let value else { throw .request("the key '\(key)' has no 'value'") }
-        guard keys.insert(Array(key.utf8)).inserted else {
-            throw .request("the key '\(key)' occurs twice")
+    private mutating func add(
+        _ entry: ValueInfo,
+        within limits: Values.Usage
+    ) throws(ControlFailure) {
+        guard let text = entry.value else {
+            throw .request("the key '\(entry.key)' has no 'value'")
         }
-        byteCount += key.utf8.count + value.count
-        guard keys.count <= Limits.valueKeys, byteCount <= Limits.sessionValueBytes else {
+        let value: [UInt8] = try ValueInfo.bytes(of: text, encoding: entry.encoding)
+        guard keys.insert(Array(entry.key.utf8)).inserted else {
+            throw .request("the key '\(entry.key)' occurs twice")
+        }
+        let cost: Int = Values.cost(of: entry.key, byteCount: value.count)
+        byteCount += cost
+        guard keys.count <= limits.keyLimit, byteCount <= limits.byteLimit else {
+            let limit: Int = keys.count > limits.keyLimit ? limits.keyLimit : limits.byteLimit
             throw ControlFailure(
                 "full",
-                "a session holds at most \(Limits.valueKeys) values and \(Limits.sessionValueBytes >> 20) MiB",
+                ValueError.full(limit: limit).description,
                 hint: "no value was changed"
             )
         }
-        edits.append((key, value))
+        guard share.grow(by: cost) else {
+            throw ControlFailure(
+                "busy",
+                "other clients' imports have used up this node's memory for imports",
+                hint: "no value was changed; try again when they have finished"
+            )
+        }
+        entries.append((entry.key, value))
     }
 }

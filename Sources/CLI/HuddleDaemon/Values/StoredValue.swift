@@ -1,4 +1,4 @@
-import Huddle
+package import Huddle
 
 /// A body that may be too large to encode on the node's thread.
 package protocol LargeBody: Encodable, Sendable {
@@ -21,5 +21,13 @@ package struct StoredValue: LargeBody {
 
 /// The values of one state of the room; clients decode it as a ``ValueList``.
 package struct StoredValues: Encodable, Sendable {
-    package let values: [StoredValue]
+    package let listing: ValueListing
+
+    package static func values(in part: ValueListing.Part) -> [StoredValue] {
+        part.values.map { StoredValue(key: $0.key, value: $0.value) }
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        try ["values": listing.parts.flatMap(Self.values(in:))].encode(to: encoder)
+    }
 }

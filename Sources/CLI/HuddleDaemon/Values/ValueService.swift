@@ -5,6 +5,7 @@ import MeshWire
 struct ValueService: Sendable {
     let node: Node
     let sessions: SessionService
+    let importQuota: ImportQuota = ImportQuota()
 
     /// A session's values, brought up to date unless the read is local.
     func read(_ name: String?, isLocal: Bool) async throws -> Values {
@@ -19,13 +20,14 @@ struct ValueService: Sendable {
         return StoredValue(key: key, value: value)
     }
 
-    func list(in session: String?, isLocal: Bool, prefix: String) async throws -> StoredValues {
+    func list(
+        in session: String?,
+        isLocal: Bool,
+        prefix: String,
+        limit: Int
+    ) async throws -> StoredValues {
         StoredValues(
-            values: try await read(session, isLocal: isLocal).all.filter {
-                $0.key.utf8.starts(with: prefix.utf8)
-            }.map {
-                StoredValue(key: $0.key, value: $0.value)
-            }
+            listing: try await read(session, isLocal: isLocal).listing(prefix: prefix, limit: limit)
         )
     }
 
@@ -72,17 +74,11 @@ struct ValueService: Sendable {
         _ client: Client
     ) async throws -> ImportedValues {
         let values: Values = try await join(session, client, starting: true)
-        var others: [String] = []
-        if replacing {
-            try await node.catchUp()
-            others = await values.all.filter { !$0.value.isEphemeral && !batch.contains($0.key) }
-                .map(\.key)
-        }
-        let revision: Revision = try await values.apply(others.map { ($0, nil) } + batch.edits)
+        let result = try await values.import(batch.entries, isReplacing: replacing)
         return ImportedValues(
-            imported: batch.edits.count,
-            deleted: others.count,
-            revision: revision.description
+            imported: batch.entries.count,
+            deleted: result.deleted,
+            revision: result.revision.description
         )
     }
 
@@ -126,11 +122,6 @@ extension ValueInfo {
             revision: value?.revision.description,
             isEphemeral: value?.isEphemeral == true ? true : nil
         )
-    }
-
-    /// Encodes a value in hexadecimal, whatever it contains.
-    package init(key: String, bytes: [UInt8]) {
-        self.init(key: key, value: hexadecimal(bytes), encoding: "hex")
     }
 
     /// An entry of an import.

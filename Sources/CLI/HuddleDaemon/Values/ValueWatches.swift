@@ -8,10 +8,17 @@ actor ValueWatches: LoopActor {
     struct Selection: Sendable {
         let (session, key, prefix): (String?, String?, String?)
 
-        func contains(_ change: ValueChange) -> Bool {
-            (key == nil || change.key == key) && change.key.utf8.starts(with: (prefix ?? "").utf8)
+        /// What all selected keys begin with.
+        var start: String { key ?? prefix ?? "" }
+
+        func contains(_ name: String) -> Bool {
+            key?.utf8.elementsEqual(name.utf8) != false
+                && name.utf8.starts(with: (prefix ?? "").utf8)
         }
     }
+
+    /// The bytes of events from one import or merge that are sent in one turn.
+    private static let burstBytes: Int = 64 << 10
 
     nonisolated let loop: EventLoop
     private let node: Node
@@ -31,8 +38,12 @@ actor ValueWatches: LoopActor {
         sendsInitial: Bool,
         for client: Client
     ) async throws -> StoredValues? {
-        let changes: MailboxSequence<ValueChange> =
-            sendsInitial ? await values.replay() : await values.changes()
+        let limit: Int = !sendsInitial ? 0 : selection.key == nil ? .max : 1
+        let watch: Values.Watch = await values.watch(
+            prefix: selection.start,
+            replays: false,
+            initialLimit: limit
+        )
         guard !isClosed else { return nil }
         guard tasks.count < ControlMessage.pendingMaximum else {
             throw ControlFailure(
@@ -41,14 +52,16 @@ actor ValueWatches: LoopActor {
                 hint: "subscribe without a key to receive all of them"
             )
         }
-        let initial: [ValueChange] = sendsInitial ? changes.drain().filter(selection.contains) : []
         lastNumber += 1
-        tasks[lastNumber] = Task { [lastNumber] in
-            await follow(changes, selection, on: client.link)
+        tasks[lastNumber] = Task { [lastNumber, feed = watch.feed, changes = watch.changes] in
+            await follow((feed, changes), selection, for: client)
             tasks[lastNumber] = nil
         }
-        return sendsInitial
-            ? StoredValues(values: initial.map { StoredValue(key: $0.key, value: $0.value) }) : nil
+        guard sendsInitial else { return nil }
+        // A single key's listing may hold a longer key instead.
+        let isSelected: Bool =
+            watch.initial.parts.first?.values.first.map { selection.contains($0.key) } == true
+        return StoredValues(listing: isSelected ? watch.initial : ValueListing())
     }
 
     func close() {
@@ -58,20 +71,57 @@ actor ValueWatches: LoopActor {
 
     /// A watch of the room's values continues in the room that replaces an unused one.
     private func follow(
-        _ first: MailboxSequence<ValueChange>,
+        _ first: (feed: ValueFeed, changes: MailboxSequence<ValueChange>),
         _ selection: Selection,
-        on link: any ClientLink
+        for client: Client
     ) async {
-        var next: MailboxSequence<ValueChange>? = first
-        while let changes = next {
-            for await change in changes where selection.contains(change) {
-                link.send(.event(.value, StoredValue(key: change.key, value: change.value)))
+        var next: (feed: ValueFeed, changes: MailboxSequence<ValueChange>)? = first
+        while let (feed, changes) = next {
+            guard await send(changes, of: feed, selection, to: client) else {
+                let failure: ControlFailure = ControlFailure(
+                    "fellBehind",
+                    "the watch fell behind, and changes were missed",
+                    hint: "read the changes faster, and watch again with the initial values",
+                    exit: 4
+                )
+                return end(selection, with: failure, on: client.link)
             }
             guard selection.session ?? "room" == "room" else { break }
-            next = await rooms.replacement()?.shared.values.replay()
+            let replacement = await rooms.replacement()?.shared.values.watch(
+                prefix: selection.start,
+                replays: true
+            )
+            next = replacement.map { ($0.feed, $0.changes) }
         }
         guard !isClosed, await !node.isStopped else { return }
-        let failure: ControlFailure = await node.endOfSessionFailure
+        end(selection, with: await node.endOfSessionFailure, on: client.link)
+    }
+
+    /// Sends changes until they end, and returns `false` as soon as one is missing.
+    private func send(
+        _ changes: MailboxSequence<ValueChange>,
+        of feed: ValueFeed,
+        _ selection: Selection,
+        to client: Client
+    ) async -> Bool {
+        var burst: Int = 0
+        for await change in changes {
+            guard !feed.hasDropped else { return false }
+            let value: StoredValue = StoredValue(key: change.key, value: change.value)
+            if selection.contains(change.key) { client.link.send(.event(.value, value)) }
+            guard feed.isInLargeStep else { continue }
+            burst += value.byteCount
+            guard burst > Self.burstBytes else { continue }
+            burst = 0
+            await client.waitUntilDrained()
+            await loop.sleep(for: .microseconds(200))
+            if Task.isCancelled { break }
+        }
+        return true
+    }
+
+    private func end(_ selection: Selection, with failure: ControlFailure, on link: any ClientLink)
+    {
         link.send(
             .event(
                 .ended,

@@ -117,9 +117,11 @@ final class NodeMonitor: Sendable {
     private func publishValues(of sessions: [SessionInfo], _ client: ControlClient) {
         var values: [JSON] = []
         for session in sessions {
-            let list: ValueList? = try? client.ask(.listValues(session: session.id, local: true))
-                .decode()
-            values += (list?.values ?? []).prefix(Self.valuesPerSession).map {
+            let list: ValueList? = try? client.ask(
+                .listValues(session: session.id, local: true, limit: Self.valuesPerSession)
+            )
+            .decode()
+            values += (list?.values ?? []).map {
                 let text: String = $0.value ?? ""
                 return [
                     "activity": .string(session.activity), "key": .string($0.key),

@@ -69,6 +69,14 @@ struct EphemeralValues: Sendable {
             let slot: Slot = Slot(session, key)
             entries[slot]?.isDeleted = value == nil && author != nil
             if entries[slot] != nil || value?.isEphemeral == true { unsettled.insert(slot) }
+        case .valuesReplaced(let session, let old, let new):
+            // order: each element is judged by itself
+            for slot in entries.keys where slot.session == session && old[slot.key] != new[slot.key]
+            {
+                entries[slot]?.isDeleted = false
+                unsettled.insert(slot)
+            }
+            unsettled.formUnion(new.ephemeralEntries.map { Slot(session, $0.key) })
         case .participantJoined(let session, _), .participantReturned(let session, _):
             // order: the slots go into a set
             unsettled.formUnion(entries.keys.filter { $0.session == session })

@@ -78,7 +78,12 @@ extension RoomState {
     static var empty: RoomState { empty(.standard) }
 
     static func empty(_ retention: RetentionLimits, features: FeatureSet = .current) -> RoomState {
-        RoomState(retention: retention, features: features) { Hash.digest(.participant, $0) }
+        RoomState(
+            retention: retention,
+            features: features,
+            digest: { Hash.digest(.participant, $0) },
+            pageDigest: { Hash.digest(.snapshot, $0) }
+        )
     }
 }
 

@@ -21,6 +21,7 @@ final class RoomRuntime {
     private var observer: RoomObserver = RoomObserver(seen: .empty)
     private var operations: Operations = Operations()
     private var levels: LevelTracker
+    private var growth: ExpectedGrowth = ExpectedGrowth()
     private var leases: Leases = Leases()
     private var upkeep: Upkeep = Upkeep()
 
@@ -236,7 +237,8 @@ final class RoomRuntime {
             return false
         }
         switch command {
-        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .appendCommands:
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .importValues,
+            .appendCommands:
             return session.lifetime == .stored
                 || session.participants.contains(where: \.process.isDurable)
         case .append, .acceptMove: return session.lifetime == .stored && observer.seen.level >= .one
@@ -278,6 +280,12 @@ final class RoomRuntime {
             sequence(.raiseLevel(next, view: view.epoch), session: .zero, for: nil, now: now) == nil
         else { return }
         levels.didPropose(next, in: view.epoch)
+    }
+
+    /// Returns whether a command that is about to be submitted may need the limits of level 1.
+    func mayOutgrowLevel(_ command: RoomCommand, in session: SessionID) -> Bool {
+        level == .base
+            && growth.add(command, to: session, of: observer.seen, isIdle: operations.isIdle)
     }
 
     /// Returns whether the log has this level, or will have it before this process's next command.

@@ -108,12 +108,10 @@ package struct ConflictList: Hashable, Sendable {
         _ subject: Conflict.Subject,
         _ key: String
     ) -> Conflict? {
-        conflicts.first {
-            $0.session == session && $0.subject == subject && $0.key.utf8.elementsEqual(key.utf8)
-        }
+        index(of: session, subject, key).map { conflicts[$0] }
     }
 
-    private var byteCount: Int { conflicts.reduce(0) { $0 + $1.byteCount } }
+    private var byteCount: Int = 0
 
     /// Lists a conflict after the earlier losses of its key, and counts each side that does not fit.
     package mutating func add(_ conflict: Conflict, limit: Int = SessionLimits.conflicts) {
@@ -127,8 +125,8 @@ package struct ConflictList: Hashable, Sendable {
         else { return countUnlisted(conflict.lost.count) }
         countUnlisted(lost.count - new.lost.count)
         remove(conflict.session, conflict.subject, conflict.key)
-        let place = conflicts.firstIndex { Self.precedes(new, $0) } ?? conflicts.count
-        conflicts.insert(new, at: place)
+        conflicts.insert(new, at: place(of: new.session, new.subject, new.key))
+        byteCount += new.byteCount
     }
 
     /// Takes the conflict about this off the list and answers it.
@@ -138,22 +136,35 @@ package struct ConflictList: Hashable, Sendable {
         _ subject: Conflict.Subject,
         _ key: String
     ) -> Conflict? {
-        let place = conflicts.firstIndex {
-            $0.session == session && $0.subject == subject && $0.key.utf8.elementsEqual(key.utf8)
-        }
-        return place.map { conflicts.remove(at: $0) }
+        let removed: Conflict? = index(of: session, subject, key).map { conflicts.remove(at: $0) }
+        byteCount -= removed?.byteCount ?? 0
+        return removed
     }
 
     /// Appends in order, as a snapshot does; `false` unless it comes after every other.
     mutating func append(_ conflict: Conflict) -> Bool {
-        if let last = conflicts.last, !Self.precedes(last, conflict) { return false }
+        guard place(of: conflict.session, conflict.subject, conflict.key) == conflicts.count else {
+            return false
+        }
         conflicts.append(conflict)
+        byteCount += conflict.byteCount
         return true
     }
 
-    private static func precedes(_ left: Conflict, _ right: Conflict) -> Bool {
-        if left.session != right.session { return left.session < right.session }
-        if left.subject != right.subject { return left.subject.rawValue < right.subject.rawValue }
-        return left.key.utf8.lexicographicallyPrecedes(right.key.utf8)
+    private func index(of session: SessionID, _ subject: Conflict.Subject, _ key: String) -> Int? {
+        let index: Int = place(of: session, subject, key)
+        guard index < conflicts.count else { return nil }
+        let found: Conflict = conflicts[index]
+        return found.session == session && found.subject == subject
+            && found.key.utf8.elementsEqual(key.utf8) ? index : nil
+    }
+
+    /// Returns where the conflict about this is, or would be.
+    private func place(of session: SessionID, _ subject: Conflict.Subject, _ key: String) -> Int {
+        conflicts.partitionPoint { other in
+            if other.session != session { return other.session > session }
+            if other.subject != subject { return other.subject.rawValue > subject.rawValue }
+            return !other.key.utf8.lexicographicallyPrecedes(key.utf8)
+        }
     }
 }

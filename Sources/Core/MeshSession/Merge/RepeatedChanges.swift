@@ -22,7 +22,7 @@ struct RepeatedChanges {
             written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(command.session, $0) })
             guard let onWinner = record.onWinner else { continue }
             switch change {
-            case .put, .compareAndSet, .edit:
+            case .put, .compareAndSet, .edit, .importValues(_, .commit):
                 winner[onWinner] = record.onLoser == nil ? .possible : .certain
                 if let position = record.onLoser { loser.insert(position) }
             case .add(let key, let amount) where record.onLoser != nil:
@@ -40,6 +40,8 @@ struct RepeatedChanges {
         default: []
         }
     }
+
+    var hasRunsOnWinner: Bool { !winner.isEmpty }
 
     /// Returns whether both branches may have written a key, so that one that lacks it has deleted it.
     func mayHaveWritten(_ slot: ValueSlot) -> Bool { written.contains(slot) }

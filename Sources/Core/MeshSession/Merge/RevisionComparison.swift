@@ -26,7 +26,7 @@ struct RevisionComparison {
             let isSameSession: Bool = ours.startedAt == theirs.startedAt
             return self.isKnown(value.version, to: side, arrival: isSameSession ? arrival : nil)
         }
-        switch (ours.values[key], theirs.values[key]) {
+        switch (ours.values[key]?.lasting, theirs.values[key]?.lasting) {
         case (nil, nil): return .keepWinners
         case (let winner?, nil):
             return isKnown(winner, to: .loser).map { $0 ? .takeLosers : .keepWinners } ?? .undecided
@@ -77,8 +77,17 @@ struct RevisionComparison {
 
     func ending(of session: RoomSession, missingOn side: SharedHistory.Side) -> Ending {
         guard history.contains(session.startedAt, on: side) != false else { return .neverKnewIt }
+        // A branch that contains an entry has the earlier ones of its view too.
+        var newest: [Epoch: Position] = [:]
+        for page in session.values.directory {
+            for record in page.records where !record.isEphemeral {
+                let version: Position = record.version
+                newest[version.epoch] = max(newest[version.epoch] ?? version, version)
+            }
+        }
         let changes: [Position] =
-            [session.startedAt] + session.values.entries.map(\.value.version)
+            // order: all of them must hold
+            [session.startedAt] + Array(newest.values)
             + session.participants.map(\.joinedAt) + session.log.entries.map(\.position)
         let isUnused: Bool =
             changes.allSatisfy { history.contains($0, on: side) == true }

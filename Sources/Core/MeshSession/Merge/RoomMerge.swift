@@ -9,31 +9,55 @@ import MeshWire
 /// listed as a conflict. For a process of the losing view its own branch is the authority on where it
 /// takes part. Without the common state, ``RevisionComparison`` tells who changed what.
 /// Ephemeral values and locks are not compared: the winner's stay.
-struct RoomMerge {
+struct RoomMerge: MergePlanner {
     let base: RoomState?
     let ours: RoomState
     let theirs: RoomState
     /// The members of the losing view.
     let members: [ProcessID]
-    /// The winner's sessions with their ephemeral values, which take up space.
-    private let occupied: [RoomSession]
+    private let commands: [LosingBranch.BranchCommand]
+    /// Those of the merged room, which has the higher of both levels.
+    private let limits: StateLimits
     private let revisions: RevisionComparison
     private(set) var patch = RoomPatch()
-    private var values: ValueMerge
+    private var tables: TableMerge
     /// Sessions of the loser's whose values went into the winner's session of the same slot.
     private var folded: [SessionID] = []
 
     init(_ branch: LosingBranch, ours: RoomState, theirs: RoomState) {
-        base = (branch.base as? RoomState)?.withoutEphemeralValues
-        self.ours = ours.withoutEphemeralValues
-        self.theirs = theirs.withoutEphemeralValues
-        occupied = ours.sessions
+        base = branch.base as? RoomState
+        self.ours = ours
+        self.theirs = theirs
         members = branch.members.sorted()
+        commands = branch.commands
         revisions = RevisionComparison(history: branch.history)
-        values = ValueMerge(branch, into: ours)
+        let level: FeatureLevel = max(ours.level, theirs.level)
+        limits = StateLimits(level)
+        tables = TableMerge(branch, level: level, paging: ours.paging)
         mergeProfiles()
         mergeSessions()
+        let attached: Int = patch.sessions.flatMap(\.added).reduce(0) { $0 + $1.entry.byteCount }
+        tables.space = limits.roomBytes - limits.usage(of: remainingSessions) - attached
+    }
+
+    mutating func step() -> MergePlan? {
+        guard tables.advance() else { return nil }
+        tables.finish(&patch)
+        patch.sessions.removeAll(where: \.isEmpty)
         mergeConflicts()
+        var plan: MergePlan = MergePlan(
+            outcomes: outcomes(of: commands),
+            patch: (theirs.level > ours.level ? theirs.level.prefix : []) + patch.encoded
+        )
+        plan.pages = patch.tables.flatMap(\.values.pages)
+        return plan
+    }
+
+    private var values: ValueMerge { tables.rules }
+
+    /// The winner's sessions that stay, and those that come.
+    private var remainingSessions: [RoomSession] {
+        ours.sessions.filter { !patch.ended.contains($0.id) } + patch.started
     }
 
     private func isTheirs(_ process: ProcessID) -> Bool { members.contains(process) }
@@ -75,7 +99,7 @@ struct RoomMerge {
                 if !changes.isEmpty { departures.append(changes) }
             } else {
                 patch.ended.append(session.id)
-                if ending == .contested { listChangedValues(of: session) }
+                if ending == .contested { tables.list(session, since: before, isLosers: false) }
             }
         }
         for session in theirs.sessions {
@@ -113,15 +137,14 @@ struct RoomMerge {
             }
             return
         }
-        let others: [RoomSession] =
-            occupied.filter { !patch.ended.contains($0.id) } + patch.started
-        guard others.count < Limits.sessions,
-            others.reduce(session.byteCount, { $0 + $1.byteCount }) <= SessionLimits.stateBytes
+        guard remainingSessions.count < Limits.sessions,
+            limits.spaceForOtherData(in: remainingSessions + [session]) >= 0
         else { return drop(session, kept: .init(nil)) }
         if ending == .contested { surfaceEnding(of: session, isKept: false) }
         var session: RoomSession = session
         session.keep(session.participants.filter { !isOurs($0.process) })
         patch.started.append(session)
+        tables.bring(session)
     }
 
     /// There is no place for a session of the loser's.
@@ -144,18 +167,7 @@ struct RoomMerge {
                 ]
             )
         )
-        for key in listChangedValues(of: session) { values.drop(key, of: session.id) }
-    }
-
-    /// Lists the values written since the fork to a session that ends, and returns their keys.
-    @discardableResult
-    private mutating func listChangedValues(of session: RoomSession) -> [String] {
-        let old: ValueTable? = base?.session(session.id)?.values
-        let keys: [String] = session.values.entries.filter { $0.value != old?[$0.key] }.map(\.key)
-        patch.conflicts += keys.map {
-            Conflict(value: $0, in: session.id, base: old?[$0], kept: nil, lost: session.values[$0])
-        }
-        return keys
+        tables.list(session, since: base?.session(session.id), isLosers: true)
     }
 
     /// Both branches started the same in one slot: the values meet in the winner's session.
@@ -163,11 +175,11 @@ struct RoomMerge {
     /// Its participants do not: each is offered the winner's session and joins it by its own will.
     private mutating func fold(_ session: RoomSession, into mine: RoomSession) {
         var changes = RoomPatch.Session(id: mine.id)
-        changes.values = values.merge(session, into: mine, from: nil, conflicts: &patch.conflicts)
+        tables.merge(session, into: mine, from: nil)
         mergeJournal(of: session, into: mine, nil, &changes)
         replayCommands(of: session, into: mine)
         folded.append(session.id)
-        if !changes.isEmpty { patch.sessions.append(changes) }
+        patch.sessions.append(changes)
     }
 
     /// One branch ended the session, the other went on with it: it lives, and that is said.
@@ -197,12 +209,7 @@ struct RoomMerge {
             changes.bans.append(ban)
         }
         changes.kicked = session.kicked.filter { !mine.kicked.contains($0) }
-        changes.values = values.merge(
-            session,
-            into: mine,
-            from: before,
-            conflicts: &patch.conflicts
-        )
+        tables.merge(session, into: mine, from: before)
         mergeJournal(of: session, into: mine, before, &changes)
         replayCommands(of: session, into: mine)
         if session.activity != mine.activity, base == nil || session.activity != before?.activity {
@@ -217,7 +224,7 @@ struct RoomMerge {
                 )
             )
         }
-        if !changes.isEmpty { patch.sessions.append(changes) }
+        patch.sessions.append(changes)
     }
 
     private mutating func replayCommands(of session: RoomSession, into mine: RoomSession) {
@@ -319,7 +326,7 @@ struct RoomMerge {
         // Without the base, what both branches counted before the fork is counted twice.
         let counted: Int = Int(theirs.conflicts.unlisted) - Int(base?.conflicts.unlisted ?? 0)
         let omitted: Int = patch.conflicts.dropFirst(fitting.count).reduce(0) { $0 + $1.lost.count }
-        patch.unlisted = UInt32(clamping: max(counted, 0) + omitted)
+        patch.unlisted = UInt32(clamping: max(counted, 0) + omitted + values.unlistedCount)
         patch.conflicts = Array(fitting)
     }
 
@@ -361,6 +368,11 @@ struct RoomMerge {
             }
             return outcome(of: command, in: session)
         }
+    }
+
+    private func keeps(_ session: SessionID) -> Bool {
+        ours.session(session) != nil || folded.contains(session)
+            || patch.started.contains { $0.id == session }
     }
 
     private func outcome(of command: RoomCommand, in session: SessionID) -> MergeOutcome {
@@ -414,11 +426,12 @@ struct RoomMerge {
             if edits.contains(where: { values.fate(of: ValueSlot(session, $0.key)) == .conflict }) {
                 return .conflict
             }
-            let isKept: Bool =
-                ours.session(session) != nil || folded.contains(session)
-                || patch.started.contains { $0.id == session }
-            return isKept ? .applied : .superseded
-        case .putEphemeral, .removeEphemeral, .requestLock, .releaseLock, .expireLocks:
+            return keeps(session) ? .applied : .superseded
+        case .importValues(_, .commit):
+            return values.hasConflicts(in: session)
+                ? .conflict : keeps(session) ? .applied : .superseded
+        case .importValues, .putEphemeral, .removeEphemeral, .requestLock, .releaseLock,
+            .expireLocks:
             return .superseded
         case .expire, .setOptions, .giveLead, .takeLead, .setLeadMode: return .superseded
         case .put, .compareAndSet, .delete, .add, .insert, .withdraw: return .superseded
@@ -428,7 +441,7 @@ struct RoomMerge {
 
 extension RoomCommand {
     /// The key of a value's command.
-    fileprivate var valueKey: String? {
+    var valueKey: String? {
         switch self {
         case .put(let key, _), .compareAndSet(let key, _, _), .delete(let key, _),
             .add(let key, _), .insert(let key, _), .withdraw(let key, _):
@@ -450,7 +463,10 @@ extension RoomSession {
     /// Whether anybody did something in it since; that somebody was away is nothing.
     fileprivate func differs(from before: RoomSession) -> Bool {
         activity != before.activity || options != before.options || leadMode != before.leadMode
-            || nextNumber != before.nextNumber || values != before.values
+            || nextNumber != before.nextNumber
+            || ValueDifference(from: before.values, to: values).contains {
+                $0.old?.lasting != $0.new?.lasting
+            }
             || journal != before.journal || log != before.log
             || playback.timelines != before.playback.timelines
     }

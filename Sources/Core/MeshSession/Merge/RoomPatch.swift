@@ -3,7 +3,8 @@ import MeshWire
 /// What a merge changes in the room's state, ready to be done on every replica alike.
 ///
 /// ```
-/// version u8 (1)
+/// version u8 (1; 2 with tables)
+/// in version 2, the tables that replace sessions' values:  session 16 · table by reference …
 /// profiles:  process 48 · profile …
 /// ended:     session 16 …
 /// started:   session as in a snapshot …
@@ -39,6 +40,10 @@ struct RoomPatch: Hashable, Sendable {
         /// `nil`: removed.
         var content: ValueContent?
         var author: ParticipantID
+
+        func update(version: Position) -> ValueTable.Update {
+            (key, content.map { StoredValue(content: $0, version: version, author: author) })
+        }
     }
 
     struct Session: Hashable, Sendable {
@@ -76,11 +81,13 @@ struct RoomPatch: Hashable, Sendable {
     var settled: [Settled] = []
     var unlisted: UInt32 = 0
     var replays: [Replay] = []
+    /// Sorted by session; their pages precede the merge's view in the log.
+    var tables: [PagedTable] = []
 
     var isEmpty: Bool {
         profiles.isEmpty && ended.isEmpty && started.isEmpty && sessions.isEmpty
             && conflicts.isEmpty
-            && settled.isEmpty && unlisted == 0 && replays.isEmpty
+            && settled.isEmpty && unlisted == 0 && replays.isEmpty && tables.isEmpty
     }
 }
 
@@ -88,7 +95,8 @@ extension RoomPatch {
     var encoded: [UInt8] {
         guard !isEmpty else { return [] }
         var writer = ByteWriter(capacity: 256)
-        writer.write(UInt8(1))
+        writer.write(UInt8(tables.isEmpty ? 1 : 2))
+        if !tables.isEmpty { PagedTable.encode(tables, into: &writer) }
         writer.writeCount(profiles.count)
         for shown in profiles {
             writer.write(shown.process)
@@ -117,12 +125,16 @@ extension RoomPatch {
         return writer.bytes
     }
 
-    /// The patch with these bytes; no bytes are an empty one.
-    init(decoding bytes: [UInt8]) throws(WireError) {
+    /// The patch with these bytes for a room that has staged its pages; no bytes are an empty one.
+    init(decoding bytes: [UInt8], for room: RoomState) throws(WireError) {
         guard !bytes.isEmpty else { return }
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
-        guard version == 1 else { throw .unknownType(version, at: 0) }
+        guard version == 1 || version == 2 && room.level >= .one else {
+            throw .unknownType(version, at: 0)
+        }
+        var pages: ArraySlice<ValuePage> = room.staged.pages[...]
+        if version == 2 { tables = try PagedTable.readList(&reader, pages: &pages) }
         for _ in 0..<(try reader.readCount(limit: SessionLimits.members)) {
             profiles.append(
                 Profile(
@@ -135,10 +147,10 @@ extension RoomPatch {
             ended.append(try reader.read())
         }
         for _ in 0..<(try reader.readCount(limit: Limits.sessions)) {
-            started.append(try RoomSession(reading: &reader))
+            started.append(try RoomSession(reading: &reader, limits: room.limits, room.paging))
         }
         for _ in 0..<(try reader.readCount(limit: Limits.sessions)) {
-            sessions.append(try Session(reading: &reader))
+            sessions.append(try Session(reading: &reader, limits: room.limits))
         }
         for _ in 0..<(try reader.readCount(limit: SessionLimits.conflicts)) {
             conflicts.append(try Conflict(reading: &reader))
@@ -197,7 +209,7 @@ extension RoomPatch.Session {
     }
 
     @_lifetime(reader: copy reader)
-    fileprivate init(reading reader: inout ByteReader) throws(WireError) {
+    fileprivate init(reading reader: inout ByteReader, limits: StateLimits) throws(WireError) {
         self.init(id: try reader.read())
         for _ in 0..<(try reader.readCount(limit: Limits.participants)) {
             left.append(
@@ -215,7 +227,7 @@ extension RoomPatch.Session {
         for _ in 0..<(try reader.readCount(limit: SessionLimits.kicked)) {
             kicked.append(try reader.read())
         }
-        for _ in 0..<(try reader.readCount(limit: 2 * Limits.valueKeys)) {
+        for _ in 0..<(try reader.readCount(limit: 2 * limits.keys)) {
             let key = try reader.readString(limit: Limits.keyBytes)
             guard try reader.readFlag() else {
                 values.append(.init(key: key, content: nil, author: .zero))

@@ -5,19 +5,21 @@ package import MeshWire
 extension RoomState {
     /// Decides what becomes of a branch that lost (`30-consensus.md` §9).
     package func plan(_ branch: LosingBranch) -> MergePlan {
+        var planner: any MergePlanner = planner(for: branch)
+        while true { if let plan = planner.step() { return plan } }
+    }
+
+    package func planner(for branch: LosingBranch) -> any MergePlanner {
         guard upgradeNeeded == nil, let theirs = branch.state as? RoomState else {
             let outcomes = branch.commands.map { _ in MergeOutcome.superseded }
             return MergePlan(outcomes: outcomes, patch: [])
         }
-        let merge = RoomMerge(
-            branch,
-            ours: self,
-            theirs: theirs
-        )
-        return MergePlan(
-            outcomes: merge.outcomes(of: branch.commands),
-            patch: (theirs.level > level ? theirs.level.prefix : []) + merge.patch.encoded
-        )
+        return RoomMerge(branch, ours: self, theirs: theirs)
+    }
+
+    package mutating func stage(_ page: any Page, at position: Position) {
+        begin(at: position)
+        if let page = page as? ValuePage { staged.add(page, in: position.epoch) }
     }
 
     /// Takes over what ``plan(_:)`` made.
@@ -28,7 +30,8 @@ extension RoomState {
         raiseLevel(to: losingLevel)
         let body: [UInt8] = Array(bytes.dropFirst(losingLevel.prefix.count))
         // Bytes that are no patch change nothing, alike everywhere.
-        let patch: RoomPatch = (try? RoomPatch(decoding: body)) ?? RoomPatch()
+        let patch: RoomPatch = (try? RoomPatch(decoding: body, for: self)) ?? RoomPatch()
+        staged = StagedPages()
         for shown in patch.profiles {
             if let index = memberIndex(shown.process) { set(shown.profile, ofMemberAt: index) }
         }
@@ -43,7 +46,24 @@ extension RoomState {
                 heir.map { .replaced(by: $0.activity.identifier) } ?? .endedElsewhere
             )
         }
-        for session in patch.started { bring(session, at: position) }
+        var started: [RoomSession] = patch.started
+        var replaced: [PagedTable] = []
+        for table in patch.tables {
+            var values: ValueTable = table.values
+            values.commit(at: position, paging)
+            if let index = started.firstIndex(where: { $0.id == table.session }) {
+                started[index].values = values
+            } else {
+                replaced.append(PagedTable(session: table.session, values: values))
+            }
+        }
+        // As in the plan, sessions that come get their space before the values that change.
+        for session in started { bring(session, at: position) }
+        for table in replaced {
+            if let index = sessionIndex(table.session) {
+                replaceValues(with: table.values, sessionAt: index)
+            }
+        }
         for changes in patch.sessions { take(changes, at: position) }
         for replay in patch.replays { take(replay.log, into: replay.session, at: position) }
         // Only after the joins: a session ends with its last participant, and its values with it.
@@ -64,7 +84,7 @@ extension RoomState {
     private mutating func bring(_ session: RoomSession, at position: Position) {
         guard sessionIndex(session.id) == nil, slotIndex(session.slot) == nil,
             sessions.count < Limits.sessions,
-            byteCount + session.byteCount <= SessionLimits.stateBytes
+            limits.spaceForOtherData(in: sessions + [session]) >= 0
         else { return }
         var session = session
         let known: [Participant] = session.participants.compactMap { participant in
@@ -90,7 +110,7 @@ extension RoomState {
         sessions[first].kicked = Array(
             (sessions[first].kicked + changes.kicked).suffix(Int(retention.kicked))
         )
-        for value in changes.values { take(value, sessionAt: first, at: position) }
+        take(changes.values, sessionAt: first, at: position)
         takeJournal(changes, sessionAt: first, at: position)
         // Who leaves goes first, so that a process is never there twice; the last one waits until
         // somebody has come, or the session would end.
@@ -129,7 +149,7 @@ extension RoomState {
         }
         for var record in changes.added {
             guard journalCount < SessionLimits.journalEntries,
-                byteCount + record.entry.byteCount <= SessionLimits.stateBytes,
+                record.entry.byteCount <= limits.spaceForOtherData(in: sessions),
                 !sessions.contains(where: { $0.attachment(record.entry.id) != nil })
             else { continue }
             record.revision = position
@@ -173,22 +193,23 @@ extension RoomState {
     }
 
     private mutating func take(
-        _ value: RoomPatch.Value,
+        _ values: [RoomPatch.Value],
         sessionAt index: Int,
         at position: Position
     ) {
-        var stored: StoredValue?
-        if let content = value.content {
-            let new = StoredValue(content: content, version: position, author: value.author)
-            sessions[index].values.set(value.key, to: new)
-            stored = new
-        } else {
-            sessions[index].values.remove(value.key)
+        let updates: [ValueTable.Update] = values.map { $0.update(version: position) }
+        var table: ValueTable = sessions[index].values
+        table.apply(updates, paging)
+        guard values.count <= SessionLimits.valueEvents else {
+            return replaceValues(with: table, sessionAt: index)
         }
-        let by: ParticipantID? = value.author == .zero ? nil : value.author
-        events.append(
-            .valueChanged(sessions[index].id, key: value.key, value: stored, by: by)
-        )
+        sessions[index].values = table
+        for (change, update) in zip(values, updates) {
+            let author: ParticipantID? = change.author == .zero ? nil : change.author
+            events.append(
+                .valueChanged(sessions[index].id, key: change.key, value: update.value, by: author)
+            )
+        }
     }
 
     private mutating func settle(

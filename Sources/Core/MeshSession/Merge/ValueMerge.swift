@@ -11,32 +11,52 @@ struct ValueSlot: Hashable {
     }
 }
 
-/// Merges the values of a losing branch key by key, and remembers what became of each.
-struct ValueMerge {
+/// A session of the loser's, and the winner's into which it is merged.
+struct SessionPair: Sendable {
+    let ours: RoomSession
+    let theirs: RoomSession
+    /// The values at the fork; empty if they are unknown, or the session did not exist.
+    let base: ValueTable
+}
+
+/// Decides key by key what a merge does with the loser's values, and remembers what became of each.
+///
+/// Ephemeral values count as absent.
+struct ValueMerge: Sendable {
+    /// The conflicts that a merge entry can list, and the number of the others.
+    private(set) var conflicts: [Conflict] = []
+    private(set) var unlistedCount: Int = 0
+    private var conflictBytes: Int = 0
     /// Whether the state at the fork is known.
     private let hasBase: Bool
     private let revisions: RevisionComparison
-    /// The winner's whole state, into which the changes must fit.
-    private let target: RoomState
     /// Keys that the loser deleted; the states do not show this if the base is unknown.
     private var deleted: Set<ValueSlot> = []
     /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
     private var incremented: Set<ValueSlot> = []
     private let repeated: RepeatedChanges
+    /// The keys that the loser's commands name; nobody asks for the fates of others.
+    private var named: Set<ValueSlot> = []
     private var fates: [ValueSlot: MergeOutcome] = [:]
-    /// The conflicts of the session that is being merged.
-    private var found: [Conflict] = []
+    /// The loser's sessions in which a value has lost.
+    private var conflicting: Set<SessionID> = []
 
-    init(_ branch: LosingBranch, into target: RoomState) {
-        (hasBase, self.target) = (branch.base is RoomState, target)
+    init(_ branch: LosingBranch) {
+        hasBase = branch.base is RoomState
         revisions = RevisionComparison(history: branch.history)
         repeated = RepeatedChanges(branch.repeated)
         for command in branch.commands.map(\.command) {
-            switch try? RoomCommand(type: command.type, payload: command.payload) {
+            let change: RoomCommand? = try? RoomCommand(
+                type: command.type,
+                payload: command.payload
+            )
+            if let key = change?.valueKey { named.insert(ValueSlot(command.session, key)) }
+            switch change {
             case .delete(let key, _): deleted.insert(ValueSlot(command.session, key))
             case .edit(let edits):
-                for edit in edits where edit.value == nil {
-                    deleted.insert(ValueSlot(command.session, edit.key))
+                for edit in edits {
+                    named.insert(ValueSlot(command.session, edit.key))
+                    if edit.value == nil { deleted.insert(ValueSlot(command.session, edit.key)) }
                 }
             case .add(let key, _): incremented.insert(ValueSlot(command.session, key))
             default: break
@@ -44,145 +64,144 @@ struct ValueMerge {
         }
     }
 
-    /// Returns what became of a value, or `nil` if the loser did not change it.
+    var hasRepeatedWrites: Bool { repeated.hasRunsOnWinner }
+
+    /// Returns what became of a value that a command names, or `nil` if the loser did not change it.
     func fate(of slot: ValueSlot) -> MergeOutcome? { fates[slot] }
 
-    /// Records that a value is lost together with its session.
-    mutating func drop(_ key: String, of session: SessionID) {
-        fates[ValueSlot(session, key)] = .conflict
+    func hasConflicts(in session: SessionID) -> Bool { conflicting.contains(session) }
+
+    /// Returns whether the winner has created a key by a repeated write, and the loser lacks it.
+    func isDeletedRepeat(_ change: ValueDifference.Change, in pair: SessionPair) -> Bool {
+        change.old?.lasting == nil && change.new.flatMap(repeated.onWinner) != nil
+            && pair.theirs.values[change.key]?.lasting == nil
     }
 
-    /// Returns the changes to the winner's session, and lists what they leave out.
-    mutating func merge(
-        _ session: RoomSession,
-        into mine: RoomSession,
-        from before: RoomSession?,
-        conflicts: inout [Conflict]
-    ) -> [RoomPatch.Value] {
-        var changes: [RoomPatch.Value] = []
-        var keys: [String] = session.values.entries.map(\.key)
-        var former: [String] = ((hasBase ? before : mine)?.values.entries ?? []).map(\.key)
-        if hasBase {
-            former += mine.values.entries.filter {
-                repeated.onWinner($0.value) != nil && before?.values[$0.key] == nil
-            }.map(\.key)
-        }
-        keys += former.filter { session.values[$0] == nil }
-        for key in keys {
-            let theirs: StoredValue? = session.values[key]
-            let ours: StoredValue? = mine.values[key]
-            let slot: ValueSlot = ValueSlot(session.id, key)
-            if session.startedAt == mine.startedAt, theirs == nil || theirs != before?.values[key],
-                mergeRepeated(key, of: session.id, ours: ours, theirs: theirs, &changes)
-            {
-                continue
-            }
-            guard hasBase else {
-                mergeWithoutBase(key, of: session, into: mine, &changes)
-                continue
-            }
-            let old: StoredValue? = before?.values[key]
-            guard theirs != old else { continue }
-            let isSum: Bool =
-                if case .counter? = theirs?.content { incremented.contains(slot) } else { false }
-            // A key that the winner has created and deleted again leaves no trace in its state.
-            if ours == old, ours != nil || !repeated.mayHaveWritten(slot) {
-                changes.append(.init(key: key, theirs))
-                fates[slot] = .applied
-            } else if ours?.content == theirs?.content, !isSum {
-                fates[slot] = .joined
-            } else if let joined = Self.join(
-                old?.content,
-                ours?.content,
-                repeated.ownPart(of: theirs, in: slot)
-            ) {
-                if joined != ours?.content {
-                    changes.append(
-                        .init(key: key, content: joined, author: theirs?.author ?? .zero)
-                    )
-                }
-                fates[slot] = .joined
-            } else if ours == nil {
-                // The loser updated what the winner deleted: the update stays, and the deletion is listed.
-                changes.append(.init(key: key, theirs))
-                fates[slot] = .applied
-                list(mine.id, key, old, kept: theirs, lost: nil)
-            } else {
-                fates[slot] = .conflict
-                list(mine.id, key, old, kept: ours, lost: theirs)
-            }
-        }
-        bound(&changes, of: mine, session.id)
-        conflicts += exchange(&found, with: [])
-        return changes
+    /// Lists a value that is lost together with its session.
+    mutating func lose(_ change: ValueDifference.Change, with session: SessionID, isLosers: Bool) {
+        guard let value = change.new?.lasting else { return }
+        list(session, change.key, change.old?.lasting, kept: nil, lost: value)
+        if isLosers { record(.conflict, of: change.key, in: session) }
     }
 
-    /// Merges a value that one branch has from a write that both have run, and returns whether it is one.
+    /// Lists a write that does not fit into the winner's limits.
+    mutating func refuse(_ write: RoomPatch.Value, of changes: TableChanges) {
+        let kept: StoredValue? = changes.table[write.key]?.lasting
+        list(changes.session, write.key, nil, kept: kept, lost: write.update(version: .zero).value)
+        record(.conflict, of: write.key, in: changes.source)
+    }
+
+    /// Returns the change to the winner's session, and lists what it leaves out.
+    mutating func merge(_ key: String, in pair: SessionPair) -> RoomPatch.Value? {
+        let theirs: StoredValue? = pair.theirs.values[key]?.lasting
+        let ours: StoredValue? = pair.ours.values[key]?.lasting
+        let old: StoredValue? = pair.base[key]?.lasting
+        let isSameSession: Bool = pair.theirs.startedAt == pair.ours.startedAt
+        var decision: Decision?
+        if isSameSession, theirs == nil || theirs != old {
+            decision = decideRepeated(ours: ours, theirs: theirs)
+        }
+        let slot: ValueSlot = ValueSlot(pair.theirs.id, key)
+        switch decision
+            ?? (hasBase
+                ? decide(slot, old: old, ours: ours, theirs: theirs)
+                : decideWithoutBase(key, in: pair, ours: ours, theirs: theirs))
+        {
+        case .keep(let fate):
+            if let fate { record(fate, of: key, in: pair.theirs.id) }
+            return nil
+        case .take(let undoesDeletion):
+            if undoesDeletion { list(pair.ours.id, key, old, kept: theirs, lost: nil) }
+            record(.applied, of: key, in: pair.theirs.id)
+            return RoomPatch.Value(
+                key: key,
+                content: theirs?.content,
+                author: theirs?.author ?? .zero
+            )
+        case .join(let content):
+            record(.joined, of: key, in: pair.theirs.id)
+            return content == ours?.content
+                ? nil : RoomPatch.Value(key: key, content: content, author: theirs?.author ?? .zero)
+        case .conflict:
+            list(pair.ours.id, key, decision == nil ? old : nil, kept: ours, lost: theirs)
+            record(.conflict, of: key, in: pair.theirs.id)
+            return nil
+        }
+    }
+
+    private enum Decision {
+        /// The winner's value stays, and nothing is lost.
+        case keep(MergeOutcome?)
+        /// The loser's value or deletion replaces it; a deletion of the winner's that this undoes is listed.
+        case take(undoesDeletion: Bool)
+        case join(ValueContent)
+        /// The winner's value stays, and the loser's is listed.
+        case conflict
+    }
+
+    private func decide(
+        _ slot: ValueSlot,
+        old: StoredValue?,
+        ours: StoredValue?,
+        theirs: StoredValue?
+    ) -> Decision {
+        guard theirs != old else { return .keep(nil) }
+        // A key that the winner has created and deleted again leaves no trace in its state.
+        if ours == old, ours != nil || !repeated.mayHaveWritten(slot) {
+            return .take(undoesDeletion: false)
+        }
+        let isSum: Bool =
+            if case .counter? = theirs?.content { incremented.contains(slot) } else { false }
+        if ours?.content == theirs?.content, !isSum { return .keep(.joined) }
+        if let joined = Self.join(
+            old?.content,
+            ours?.content,
+            repeated.ownPart(of: theirs, in: slot)
+        ) {
+            return .join(joined)
+        }
+        return ours == nil ? .take(undoesDeletion: true) : .conflict
+    }
+
+    /// Decides on a value that one branch has from a write that both have run, or else returns `nil`.
     ///
     /// Whatever the other branch has now came after its own run of that write.
-    private mutating func mergeRepeated(
-        _ key: String,
-        of session: SessionID,
-        ours: StoredValue?,
-        theirs: StoredValue?,
-        _ changes: inout [RoomPatch.Value]
-    ) -> Bool {
-        let slot: ValueSlot = ValueSlot(session, key)
-        if let theirs, repeated.isOnLoser(theirs) {
-            fates[slot] = .superseded
-            return true
+    private func decideRepeated(ours: StoredValue?, theirs: StoredValue?) -> Decision? {
+        if let theirs, repeated.isOnLoser(theirs) { return .keep(.superseded) }
+        return switch ours.flatMap(repeated.onWinner) {
+        case .certain? where ours?.content != theirs?.content: .take(undoesDeletion: false)
+        case .possible? where theirs == nil: .conflict
+        default: nil
         }
-        switch ours.flatMap(repeated.onWinner) {
-        case .certain? where ours?.content != theirs?.content:
-            changes.append(.init(key: key, theirs))
-            fates[slot] = .applied
-        case .possible? where theirs == nil:
-            fates[slot] = .conflict
-            list(session, key, nil, kept: ours, lost: nil)
-        default: return false
-        }
-        return true
     }
 
-    /// Merges one value when neither branch has kept the state at the fork.
-    private mutating func mergeWithoutBase(
+    /// Decides on a value when neither branch has kept the state at the fork.
+    private func decideWithoutBase(
         _ key: String,
-        of session: RoomSession,
-        into mine: RoomSession,
-        _ changes: inout [RoomPatch.Value]
-    ) {
-        let slot: ValueSlot = ValueSlot(session.id, key)
-        let (ours, theirs): (StoredValue?, StoredValue?) = (mine.values[key], session.values[key])
+        in pair: SessionPair,
+        ours: StoredValue?,
+        theirs: StoredValue?
+    ) -> Decision {
+        let slot: ValueSlot = ValueSlot(pair.theirs.id, key)
         // A session that is folded into another one never had that one's values.
-        guard theirs != nil || session.id == mine.id else { return }
+        guard theirs != nil || pair.theirs.id == pair.ours.id else { return .keep(nil) }
         // Equal sums can come from different additions.
         guard ours?.content != theirs?.content || ours != theirs && incremented.contains(slot)
         else {
-            fates[slot] = .joined
-            return
+            return .keep(.joined)
         }
-        var verdict: RevisionComparison.Verdict = revisions.compare(
-            key,
-            winner: mine,
-            loser: session
-        )
-        if theirs == nil, verdict == .keepWinners, deleted.contains(slot) { verdict = .conflict }
-        if ours == nil, verdict == .takeLosers, repeated.mayHaveWritten(slot) {
-            verdict = .undecided
+        return switch revisions.compare(key, winner: pair.ours, loser: pair.theirs) {
+        case .keepWinners: theirs == nil && deleted.contains(slot) ? .conflict : .keep(nil)
+        case .takeLosers: .take(undoesDeletion: ours == nil && repeated.mayHaveWritten(slot))
+        case .undecided where ours == nil: .take(undoesDeletion: true)
+        case .undecided, .conflict: .conflict
         }
-        switch verdict {
-        case .keepWinners: break
-        case .takeLosers:
-            changes.append(.init(key: key, theirs))
-            fates[slot] = .applied
-        case .undecided where ours == nil:
-            changes.append(.init(key: key, theirs))
-            fates[slot] = .applied
-            list(mine.id, key, nil, kept: theirs, lost: nil)
-        case .undecided, .conflict:
-            fates[slot] = .conflict
-            list(mine.id, key, nil, kept: ours, lost: theirs)
-        }
+    }
+
+    private mutating func record(_ fate: MergeOutcome, of key: String, in session: SessionID) {
+        if fate == .conflict { conflicting.insert(session) }
+        let slot: ValueSlot = ValueSlot(session, key)
+        if named.contains(slot) { fates[slot] = fate }
     }
 
     private mutating func list(
@@ -191,7 +210,22 @@ struct ValueMerge {
         _ base: StoredValue?,
         kept: StoredValue?,
         lost: StoredValue?
-    ) { found.append(Conflict(value: key, in: session, base: base, kept: kept, lost: lost)) }
+    ) {
+        guard conflicts.count < SessionLimits.conflicts, conflictBytes < SessionLimits.conflictBytes
+        else {
+            unlistedCount += 1
+            return
+        }
+        let conflict: Conflict = Conflict(
+            value: key,
+            in: session,
+            base: base,
+            kept: kept,
+            lost: lost
+        )
+        conflicts.append(conflict)
+        conflictBytes += conflict.byteCount
+    }
 
     /// Counters and sets that both changed from one state; `nil` if they cannot be joined.
     private static func join(
@@ -220,53 +254,6 @@ struct ValueMerge {
     private static func union(_ left: [[UInt8]], _ right: [[UInt8]]) -> [[UInt8]] {
         (left + right.filter { !left.contains($0) }).sorted { $0.lexicographicallyPrecedes($1) }
     }
-
-    /// Turns the changes that do not fit into the winner's table into conflicts.
-    private mutating func bound(
-        _ changes: inout [RoomPatch.Value],
-        of mine: RoomSession,
-        _ session: SessionID
-    ) {
-        var table: ValueTable = target.session(mine.id)?.values ?? mine.values
-        var room: Int = SessionLimits.stateBytes - target.byteCount
-        var kept: [RoomPatch.Value] = []
-        for value in changes {
-            var next: ValueTable = table
-            if let content = value.content {
-                next.set(
-                    value.key,
-                    to: StoredValue(content: content, version: .zero, author: value.author)
-                )
-            } else {
-                next.remove(value.key)
-            }
-            let growth: Int = next.byteCount - table.byteCount
-            let fits: Bool =
-                value.content.map { $0.byteCount <= Limits.valueBytes } ?? true
-                && next.count <= Limits.valueKeys
-                && next.byteCount <= Limits.sessionValueBytes && growth <= room
-            if fits || growth <= 0 {
-                table = next
-                room -= growth
-                kept.append(value)
-            } else {
-                fates[ValueSlot(session, value.key)] = .conflict
-                found.append(
-                    Conflict(
-                        session: mine.id,
-                        subject: .value,
-                        key: value.key,
-                        base: nil,
-                        kept: .init(mine.values[value.key]),
-                        lost: [
-                            .init(content: value.content, author: value.author, version: .zero)
-                        ]
-                    )
-                )
-            }
-        }
-        changes = kept
-    }
 }
 
 extension Conflict {
@@ -285,11 +272,5 @@ extension Conflict {
             kept: Side(kept),
             lost: [Side(lost)]
         )
-    }
-}
-
-extension RoomPatch.Value {
-    fileprivate init(key: String, _ value: StoredValue?) {
-        self.init(key: key, content: value?.content, author: value?.author ?? .zero)
     }
 }

@@ -58,7 +58,7 @@ extension EngineRun {
         }
     }
 
-    private func submit(_ command: RoomCommand, as kind: Request, on index: Int) throws(Violation) {
+    func submit(_ command: RoomCommand, as kind: Request, on index: Int) throws(Violation) {
         let request: UInt64 = takeRequest(index, kind)
         try perform(.submit(request, command, session: session, level: .majority), on: index)
     }

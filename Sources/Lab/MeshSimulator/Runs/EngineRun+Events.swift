@@ -182,7 +182,11 @@ extension EngineRun {
             conflicts.record(conflict, at: life)
             changes.didListConflict(conflict.key)
             noteResolution(conflict, life)
-        case .valueChanged(_, _, let stored, _): note(stored)
+        case .valueChanged(_, let key, let stored, _):
+            note(stored)
+            try checkImport(of: key, life)
+        case .valuesReplaced(_, let old, let new):
+            for change in ValueDifference(from: old, to: new) { note(change.new) }
         }
     }
 
@@ -228,6 +232,7 @@ extension EngineRun {
     private func discard(_ lost: DiscardedWrite) {
         switch lost.command {
         case .delete(let key, _)?: changes.didDiscard(key)
+        case .importValues(let number, .commit)?: changes.didDiscard(Self.key(ofImport: number))
         case .removeAttachment(let id)?: changes.didDiscard(withdrawalOf: id)
         case .put(let key, let value)?:
             changes.didDiscard(key)

@@ -32,6 +32,9 @@ extension EngineRun {
             visitors.insert(index)
         case 7 where swarm.retention != .standard: try changeKey(on: index, in: state)
         case 8 where process.features.level > .current: try useNextLevel(on: index)
+        case 9
+        where swarm.retention.pageBytes < RetentionLimits.standard.pageBytes && draw.happens(0.3):
+            try importKeys(on: index)
         default: try useSessions(index, process)
         }
     }

@@ -17,6 +17,14 @@ extension Swarm {
         for (path, small) in rareLimits where random.happens(0.3) {
             limits[keyPath: path] = random.pick(small)
         }
+        var parts: SeededGenerator = seed.stream("swarm.parts")
+        guard parts.happens(0.8) else { return limits }
+        limits.pageBytes = parts.pick([130, 300, 1000])
+        limits.requestedPages = parts.pick([4, 16, limits.requestedPages])
+        limits.storedPageBytes = parts.pick([1, 100, 1000])
+        limits.snapshotSpacing = parts.pick([1, 4000, limits.snapshotSpacing])
+        limits.mergeStepKeys = parts.pick([1, 4, limits.mergeStepKeys])
+        limits.patchBytes = parts.pick([1, 200, limits.patchBytes])
         return limits
     }
 

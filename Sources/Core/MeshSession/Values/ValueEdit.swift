@@ -2,7 +2,7 @@ import MeshWire
 
 /// One part of ``RoomCommand/edit(_:)``: a key's new value, or `nil` to delete it.
 package struct ValueEdit: Hashable, Sendable {
-    /// The most edits of a command: enough to delete all keys of a session, and write as many others.
+    /// The most edits of a command: enough to delete all keys of a session at level 0, and write as many others.
     package static let countLimit: Int = 2 * Limits.valueKeys
 
     package let key: String
@@ -13,6 +13,17 @@ package struct ValueEdit: Hashable, Sendable {
     init(reading reader: inout ByteReader) throws(WireError) {
         key = try reader.readString(limit: Limits.commandBytes)
         value = try reader.readFlag() ? reader.readBlob(limit: Limits.commandBytes) : nil
+    }
+
+    @_lifetime(reader: copy reader)
+    static func readList(_ reader: inout ByteReader) throws(WireError) -> [ValueEdit] {
+        var edits: [ValueEdit] = []
+        for _ in 0..<(try reader.readCount(limit: countLimit)) { edits.append(try ValueEdit(reading: &reader)) }
+        return edits
+    }
+
+    func update(version: Position, author: ParticipantID) -> ValueTable.Update {
+        (key, value.map { StoredValue(content: .bytes($0), version: version, author: author) })
     }
 
     func encode(into writer: inout ByteWriter) {

@@ -5,7 +5,7 @@ import MeshWire
 /// The shared values of a session: an ordered map in the room's log, with compare-and-set.
 ///
 /// A write is known to every member in the same order; late joiners read them all. Keys have 1 to 256
-/// bytes, values at most 16 KiB, a session 1,024 keys and 1 MiB.
+/// bytes, and values at most 16 KiB. A session holds 100,000 keys and 32 MiB; see ``usage``.
 public struct Values: Sendable {
     let session: SessionKey
     let node: Node
@@ -44,11 +44,12 @@ public struct Values: Sendable {
         _ = try await write(.delete(key: key, expected: expected.inner))
     }
 
-    /// Writes and deletes several values in one entry of the log: all of them, or none if it throws a refusal.
-    package func apply(
-        _ edits: [(key: String, value: [UInt8]?)]
-    ) async throws(ValueError) -> Revision {
-        try await write(.edit(edits.map { ValueEdit(key: $0.key, value: $0.value) }))
+    /// Writes all of the values or none; `isReplacing` deletes the session's other lasting values.
+    package func `import`(
+        _ entries: [(key: String, value: [UInt8])],
+        isReplacing: Bool
+    ) async throws(ValueError) -> (revision: Revision, deleted: Int) {
+        try await ValueImporter(values: self, entries: entries, isReplacing: isReplacing).run()
     }
 
     /// Deletes whatever value there is; `false`, having changed nothing, if there is none.
@@ -89,33 +90,67 @@ public struct Values: Sendable {
 
     /// Every key and value of this node's own state, sorted by key.
     public var all: [(key: String, value: Value)] {
-        get async {
-            await (node.state(of: session)?.values.entries ?? []).compactMap { entry in
-                Value(entry.value).map { (entry.key, $0) }
-            }
-        }
+        get async { await all(withPrefix: "") }
+    }
+
+    /// The keys of this node's own state that begin with `prefix`, and their values, sorted by key.
+    ///
+    /// It takes time only for the values that it returns.
+    public func all(withPrefix prefix: String) async -> [(key: String, value: Value)] {
+        await listing(prefix: prefix).parts.flatMap(\.values)
     }
 
     /// Changes from now on, in the order of the room's log.
     ///
-    /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole. The sequence
-    /// finishes when the session ends or the node leaves the room.
-    public func changes() async -> MailboxSequence<ValueChange> {
-        await node.withHub(of: session) { hub, _ in hub.observers.values.subscribe() }
+    /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole. An import or a
+    /// merge of many values does not count toward that, and its changes come in the order of their keys.
+    /// The sequence finishes when the session ends or the node leaves the room.
+    public func changes() async -> MailboxSequence<ValueChange> { await changes(withPrefix: "") }
+
+    /// Like ``changes()``, for the keys that begin with `prefix`.
+    public func changes(withPrefix prefix: String) async -> MailboxSequence<ValueChange> {
+        await watch(prefix: prefix, replays: false).changes
     }
 
     /// The present values as changes, followed without a gap by the changes from now on.
-    public func replay() async -> MailboxSequence<ValueChange> {
+    public func replay() async -> MailboxSequence<ValueChange> { await replay(withPrefix: "") }
+
+    /// Like ``replay()``, for the keys that begin with `prefix`.
+    public func replay(withPrefix prefix: String) async -> MailboxSequence<ValueChange> {
+        await watch(prefix: prefix, replays: true).changes
+    }
+
+    package var isEmpty: Bool {
+        get async { await table?.count ?? 0 == 0 }
+    }
+
+    package func listing(prefix: String, limit: Int = .max) async -> ValueListing {
+        await ValueListing(table, prefix: prefix, limit: limit)
+    }
+
+    /// The changes under a prefix, and the first values of the state from which they start.
+    package struct Watch: Sendable {
+        package let feed: ValueFeed
+        package let changes: MailboxSequence<ValueChange>
+        package let initial: ValueListing
+    }
+
+    /// With `replays`, the changes begin with the present values.
+    package func watch(prefix: String, replays: Bool, initialLimit: Int = 0) async -> Watch {
         await node.withHub(of: session) { [session] hub, node in
-            let present: [ValueChange] = (node.state(of: session)?.values.entries ?? [])
-                .compactMap { entry in
-                    Value(entry.value).map { ValueChange(key: entry.key, value: $0) }
-                }
-            return hub.observers.values.subscribe(startingWith: present)
+            let table: ValueTable? = node.state(of: session)?.values
+            let feed: ValueFeed = ValueFeed(prefix: prefix, initial: replays ? table : nil)
+            hub.observers.values.add(feed)
+            let initial: ValueListing = ValueListing(table, prefix: prefix, limit: initialLimit)
+            return Watch(feed: feed, changes: feed.makeSequence(), initial: initial)
         }
     }
 
-    private func write(_ command: RoomCommand) async throws(ValueError) -> Revision {
+    var table: ValueTable? {
+        get async { await node.state(of: session)?.values }
+    }
+
+    func write(_ command: RoomCommand) async throws(ValueError) -> Revision {
         do {
             return Revision(try await node.submit(command, session: session).position)
         } catch {

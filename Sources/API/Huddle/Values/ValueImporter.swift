@@ -1,0 +1,99 @@
+import MeshSession
+import MeshWire
+
+/// Writes many values, all or none.
+struct ValueImporter {
+    /// The cost of the values in one command of a large import.
+    private static let partBytes: Int = 128 << 10
+
+    let values: Values
+    let entries: [(key: String, value: [UInt8])]
+    /// Whether the session's other lasting values are deleted.
+    let isReplacing: Bool
+
+    /// Returns the import's revision, and the number of values that it has deleted.
+    func run() async throws(ValueError) -> (revision: Revision, deleted: Int) {
+        if isReplacing {
+            do { try await values.node.catchUp() } catch { throw .failed(error) }
+        }
+        let doomed: ValueTable = isReplacing ? await values.table ?? ValueTable() : ValueTable()
+        let small: StateLimits = StateLimits(.base)
+        let byteCount: Int = entries.reduce(0) {
+            $0 + Values.cost(of: $1.key, byteCount: $1.value.count)
+        }
+        guard max(entries.count, doomed.count) > small.keys || byteCount > small.sessionBytes else {
+            return try await edit(deleting: doomed)
+        }
+        do {
+            return try await stage(deleting: doomed)
+        } catch {
+            guard case .failed(let failure) = error, case .upgradeNeeded? = failure.refusal else {
+                throw error
+            }
+            throw .full(limit: entries.count > small.keys ? small.keys : small.sessionBytes)
+        }
+    }
+
+    /// Uses one command, which a room has at every feature level.
+    private func edit(deleting doomed: ValueTable) async throws(ValueError) -> (Revision, Int) {
+        let kept: Set<[UInt8]> = Set(entries.map { Array($0.key.utf8) })
+        let deletions: [ValueEdit] = doomed.entries
+            .filter { !$0.value.isEphemeral && !kept.contains(Array($0.key.utf8)) }
+            .map { ValueEdit(key: $0.key, value: nil) }
+        return (
+            try await values.write(.edit(deletions + entries.map(ValueEdit.init))), deletions.count
+        )
+    }
+
+    private func stage(deleting doomed: ValueTable) async throws(ValueError) -> (Revision, Int) {
+        let number: UInt64 = values.node.takeRequest()
+        var deleted: Int = doomed.count - doomed.totals.ephemeralCount
+        var partCount: UInt32 = 0
+        _ = try await values.write(.importValues(number, .begin(isReplacing: isReplacing)))
+        var rest: ArraySlice<(key: String, value: [UInt8])> = entries[...]
+        while !rest.isEmpty {
+            var edits: [ValueEdit] = []
+            var size: Int = 0
+            while size < Self.partBytes, edits.count < ValueEdit.countLimit,
+                let (key, value) = rest.popFirst()
+            {
+                edits.append(ValueEdit(key: key, value: value))
+                size += Values.cost(of: key, byteCount: value.count)
+                if doomed[key]?.isEphemeral == false { deleted -= 1 }
+            }
+            _ = try await submit(.part(partCount, edits), of: number)
+            partCount += 1
+        }
+        return (try await submit(.commit(parts: partCount), of: number), deleted)
+    }
+
+    /// Submits a step, and after a failure frees what the room has staged.
+    private func submit(_ step: ImportStep, of number: UInt64) async throws(ValueError) -> Revision
+    {
+        do {
+            return try await values.write(.importValues(number, step))
+        } catch {
+            // If this fails too, the next import or the end of the participation does it.
+            Task { [values] in try? await values.write(.importValues(number, .cancel)) }
+            guard case .failed(let failure) = error else { throw error }
+            let isCommit: Bool = if case .commit = step { true } else { false }
+            if failure.refusal == .stale {
+                throw .failed(
+                    HuddleError(
+                        .refused,
+                        "another import or a partition interrupted the import; no value was changed",
+                        hint: "try again"
+                    )
+                )
+            }
+            guard failure.mayTakeEffect, !isCommit else { throw error }
+            throw .failed(
+                HuddleError(
+                    failure.kind,
+                    "the room did not confirm a part of the import; no value was changed",
+                    hint: "check that the members are reachable, and try again"
+                )
+            )
+        }
+    }
+}

@@ -1,0 +1,150 @@
+import MeshConsensus
+import MeshWire
+
+/// Takes the values of all sessions through a merge, a bounded number of keys in each step.
+///
+/// It visits only the pages in which the branches differ. First it compares, then it fits the
+/// writes into the limits, and last it builds the tables that are too large for the merge entry.
+struct TableMerge: Sendable {
+    private enum Purpose: Sendable {
+        /// Compares the keys that the loser may have changed, or else looks for repeated writes that it has deleted.
+        case merge(SessionPair, table: Int, onlyRepeats: Bool)
+        /// Lists the values that are lost with their session.
+        case list(SessionID, isLosers: Bool)
+    }
+
+    private(set) var rules: ValueMerge
+    private let hasBase: Bool
+    private let limits: StateLimits
+    private let paging: Paging
+    /// At level 0, a merge takes one step and has no pages.
+    private let isPaged: Bool
+    private var walks: [(keys: ValueDifference, purpose: Purpose)] = []
+    private var tables: [TableChanges] = []
+    private var brought: [SessionID] = []
+    /// The sessions whose whole tables travel as pages; `nil` until that is decided.
+    private var paged: [SessionID]?
+    /// The bytes that the room has left.
+    var space: Int = 0
+
+    init(_ branch: LosingBranch, level: FeatureLevel, paging: Paging) {
+        rules = ValueMerge(branch)
+        hasBase = branch.base is RoomState
+        limits = StateLimits(level)
+        self.paging = paging
+        isPaged = level >= .one
+    }
+
+    // MARK: Tasks
+
+    mutating func merge(_ session: RoomSession, into mine: RoomSession, from before: RoomSession?) {
+        let pair: SessionPair = SessionPair(
+            ours: mine,
+            theirs: session,
+            base: before?.values ?? ValueTable()
+        )
+        let changed = ValueDifference(from: hasBase ? pair.base : mine.values, to: session.values)
+        walks.append((changed, .merge(pair, table: tables.count, onlyRepeats: false)))
+        if hasBase, rules.hasRepeatedWrites {
+            let written = ValueDifference(from: pair.base, to: mine.values)
+            walks.append((written, .merge(pair, table: tables.count, onlyRepeats: true)))
+        }
+        tables.append(TableChanges(of: mine, from: session.id))
+    }
+
+    /// Takes over a session of the loser's, without its ephemeral values.
+    mutating func bring(_ session: RoomSession) {
+        var changes: TableChanges = TableChanges(of: session, from: session.id)
+        var freed: Int = 0
+        for entry in session.values.ephemeralEntries {
+            changes.propose(
+                .init(key: entry.key, content: nil, author: .zero),
+                limits: limits,
+                space: &freed
+            )
+        }
+        tables.append(changes)
+        brought.append(session.id)
+    }
+
+    /// Lists the values written since the fork to a session that ends.
+    mutating func list(_ session: RoomSession, since before: RoomSession?, isLosers: Bool) {
+        let changed = ValueDifference(from: before?.values ?? ValueTable(), to: session.values)
+        walks.append((changed, .list(session.id, isLosers: isLosers)))
+    }
+
+    // MARK: Steps
+
+    /// Returns whether all tasks are done.
+    mutating func advance() -> Bool {
+        var budget: MergeBudget = MergeBudget(keys: isPaged ? paging.mergeStepKeys : .max)
+        guard compare(&budget), fit(&budget) else { return false }
+        let paged: [SessionID] = paged ?? choosePaged()
+        self.paged = paged
+        for index in tables.indices where (paged + brought).contains(tables[index].session) {
+            guard tables[index].build(budget: &budget, paging) else { return false }
+        }
+        return true
+    }
+
+    /// Puts the results into a patch that already names their sessions.
+    func finish(_ patch: inout RoomPatch) {
+        for changes in tables.sorted(by: { $0.session < $1.session }) {
+            let isInline: Bool = paged?.contains(changes.session) != true
+            if !isInline {
+                patch.tables.append(PagedTable(session: changes.session, values: changes.table))
+            }
+            if let index = patch.started.firstIndex(where: { $0.id == changes.session }) {
+                patch.started[index].values = isInline ? changes.table : ValueTable()
+            } else if isInline,
+                let index = patch.sessions.firstIndex(where: { $0.id == changes.session })
+            {
+                patch.sessions[index].values = changes.accepted
+            }
+        }
+        patch.conflicts += rules.conflicts
+    }
+
+    private mutating func compare(_ budget: inout MergeBudget) -> Bool {
+        while !walks.isEmpty, !budget.isSpent {
+            guard let change = walks[0].keys.next() else {
+                walks.removeFirst()
+                continue
+            }
+            budget.spend(bytes: change.byteCount)
+            guard change.old?.lasting != change.new?.lasting else { continue }
+            switch walks[0].purpose {
+            case .merge(let pair, let table, let onlyRepeats):
+                guard !onlyRepeats || rules.isDeletedRepeat(change, in: pair),
+                    let result = rules.merge(change.key, in: pair)
+                else { continue }
+                tables[table].propose(result, limits: limits, space: &space)
+            case .list(let session, let isLosers):
+                rules.lose(change, with: session, isLosers: isLosers)
+            }
+        }
+        return walks.isEmpty
+    }
+
+    private mutating func fit(_ budget: inout MergeBudget) -> Bool {
+        for index in tables.indices {
+            while let (write, fits) = tables[index].fitNext(limits: limits, space: &space) {
+                if !fits { rules.refuse(write, of: tables[index]) }
+                budget.spend(bytes: 0)
+                if budget.isSpent { return false }
+            }
+        }
+        return true
+    }
+
+    private func choosePaged() -> [SessionID] {
+        var inlineBytes: Int = isPaged ? paging.patchBytes : .max
+        return tables.filter { changes in
+            let size: Int =
+                brought.contains(changes.session) ? changes.table.byteCount : changes.byteCount
+            guard size <= inlineBytes else { return true }
+            inlineBytes -= size
+            return false
+        }.map(\.session)
+    }
+}

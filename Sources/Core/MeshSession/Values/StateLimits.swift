@@ -1,0 +1,62 @@
+package import MeshWire
+
+/// How much a room may hold at a feature level.
+package struct StateLimits: Hashable, Sendable {
+    /// The keys of a session, and the bytes that they cost with their values.
+    package let keys: Int
+    package let sessionBytes: Int
+    /// The bytes of all sessions.
+    package let roomBytes: Int
+    /// The ephemeral values of a session that do not count, so that a full store does not block presence.
+    private let reservedKeys: Int
+    private let reservedBytes: Int
+
+    package init(_ level: FeatureLevel) {
+        let isLarge: Bool = level >= .one
+        keys = isLarge ? 100_000 : Limits.valueKeys
+        sessionBytes = isLarge ? 32 << 20 : Limits.sessionValueBytes
+        roomBytes = isLarge ? 64 << 20 : SessionLimits.stateBytes
+        reservedKeys = isLarge ? 1024 : 0
+        reservedBytes = isLarge ? 1 << 20 : 0
+    }
+
+    /// The most values of a session, with the reserve.
+    var valueCount: Int { keys + reservedKeys }
+
+    /// Returns the part of a session's values that counts toward the limits.
+    package func usage(of totals: ValueTotals) -> ValueTotals {
+        ValueTotals(
+            count: totals.count - min(totals.ephemeralCount, reservedKeys),
+            byteCount: totals.byteCount - min(totals.ephemeralBytes, reservedBytes)
+        )
+    }
+
+    /// Returns the bytes that count toward the room's limit.
+    package func usage(of sessions: [RoomSession]) -> Int {
+        sessions.reduce(0) { $0 + $1.otherBytes + usage(of: $1.values.totals).byteCount }
+    }
+
+    /// Returns by how much anything but values may grow; it is not paged, and so has a limit of its own.
+    func spaceForOtherData(in sessions: [RoomSession]) -> Int {
+        let others: Int = sessions.reduce(0) { $0 + $1.otherBytes }
+        return min(roomBytes - usage(of: sessions), SessionLimits.stateBytes - others)
+    }
+
+    /// Returns by how many bytes a change of a session's values grows the room, which has `space` left.
+    ///
+    /// Throws if the change grows past a limit.
+    @discardableResult
+    func growth(
+        from old: ValueTotals,
+        to new: ValueTotals,
+        space: @autoclosure () -> Int
+    ) throws(CommandRefusal) -> Int {
+        let after: ValueTotals = usage(of: new)
+        let growth: ValueTotals = after - usage(of: old)
+        guard growth.count <= 0 || after.count <= keys else { throw .full(.keys, limit: keys) }
+        guard growth.byteCount > 0 else { return growth.byteCount }
+        guard after.byteCount <= sessionBytes else { throw .full(.values, limit: sessionBytes) }
+        guard growth.byteCount <= space() else { throw .full(.state, limit: roomBytes) }
+        return growth.byteCount
+    }
+}
