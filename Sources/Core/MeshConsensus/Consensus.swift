@@ -137,7 +137,8 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Takes a command of this process and retries until it is answered, exactly once.
     ///
-    /// One with an empty signature is signed by the next poll. Sequences ascend. The answer is the event `.completed` with the ticket.
+    /// One with an empty signature is signed by the next poll. Sequences ascend. The answer is the
+    /// event `.completed` with the ticket.
     package mutating func submit(_ command: Command, now: Instant) throws(SubmitError) -> Ticket {
         core.enter(now)
         return try core.submit(command)

@@ -133,8 +133,10 @@ struct Coordinator: Sendable {
 
     mutating func submit(_ command: Command) throws(SubmitError) -> Ticket {
         let ticket: Ticket = try pipeline.enqueue(command, context)
-        // An unsigned command waits for the end of the turn, so that it shares a signature with others.
-        if !command.signature.isEmpty { drive { $0.tickRequests(&$1) } }
+        // A command that can share a signature with others waits for the end of the turn.
+        if !command.signature.isEmpty || context.log.replica.machine.level == .base {
+            drive { $0.tickRequests(&$1) }
+        }
         return ticket
     }
 
