@@ -1,186 +1,30 @@
 """Measures real nodes with stored state; started by Tools/bench-durable."""
 
-import importlib
 import itertools
-import json
-import os
 import random
 import select
 import socket
 import statistics
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any
 
-from concurrent_writes import etcd_rate, huddle_rate
-
-HUDDLE = os.environ["HUDDLE_PROGRAM"]
-VALUE = "v" * 64
-
-
-class Refused(Exception):
-    """The node answered with an error."""
-
-
-FAILURES = (Refused, OSError, ValueError)
-
-
-class Server(Protocol):
-    def start(self) -> None: ...
-    def kill(self) -> None: ...
-    def put(self, key: str, timeout: float = 5) -> None: ...
-    def get_local(self, key: str) -> None: ...
-    def is_leader(self) -> bool: ...
-
-
-AnyServer = TypeVar("AnyServer", bound=Server)
-
-
-class Node:
-    """A `huddle up` process with one connection to its control socket."""
-
-    def __init__(self, folder: Path) -> None:
-        folder.mkdir(mode=0o700)
-        self.folder = folder
-        self.environment = {"HOME": str(folder), "XDG_RUNTIME_DIR": str(folder)}
-        self.process: subprocess.Popen[bytes] | None = None
-        self.client: socket.socket | None = None
-
-    def start(self, *options: str) -> None:
-        command = [HUDDLE, "up", "--loopback", "--name", self.folder.name, *options]
-        self.process = subprocess.Popen(
-            command, env=self.environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def kill(self) -> None:
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-
-    def ask(self, op: str, timeout: float = 5, **fields: Any) -> Any:
-        client, self.client = self.client, None
-        if not client:
-            client = socket.socket(socket.AF_UNIX)
-            client.connect(f"{self.folder}/huddle/node.sock")
-        client.settimeout(timeout)
-        client.sendall(json.dumps({"op": op, **fields}).encode() + b"\n")
-        reply = json.loads(client.makefile("rb").readline())
-        self.client = client
-        if "error" in reply:
-            raise Refused(reply["error"])
-        return reply
-
-    def put(self, key: str, timeout: float = 5, value: str = VALUE) -> None:
-        self.ask("values.set", timeout, key=key, value=value)
-
-    def get_local(self, key: str) -> None:
-        self.ask("values.get", key=key, local=True)
-
-    def room(self) -> Any:
-        return self.ask("status")["room"] or {}
-
-    def is_leader(self) -> bool:
-        return any(m["isLocal"] and m["isLeader"] for m in self.room().get("members", []))
-
-
-class Etcd:
-    """An etcd member with default settings, used through gRPC."""
-
-    def __init__(self, folder: Path, index: int, ports: list[int]) -> None:
-        urls = [f"http://127.0.0.1:{port}" for port in ports]
-        self.command = [
-            "etcd", f"--name=e{index}", f"--data-dir={folder}/e{index}",
-            f"--listen-client-urls={urls[index]}", f"--advertise-client-urls={urls[index]}",
-            f"--listen-peer-urls={urls[index + 3]}",
-            f"--initial-advertise-peer-urls={urls[index + 3]}",
-            "--initial-cluster=" + ",".join(f"e{n}={urls[n + 3]}" for n in range(3))]
-        self.name, self.port = f"e{index}", ports[index]
-        self.process: subprocess.Popen[bytes] | None = None
-        self.client: Any = None
-
-    def start(self) -> None:
-        self.process = subprocess.Popen(self.command, stderr=subprocess.DEVNULL)
-        backoff = [(f"grpc.{bound}_reconnect_backoff_ms", 100) for bound in ("initial", "max")]
-        self.client = importlib.import_module("etcd3").client("127.0.0.1", self.port, grpc_options=backoff)
-
-    def kill(self) -> None:
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-
-    def ask(self, call: Callable[[], Any], timeout: float = 5) -> Any:
-        self.client.timeout = timeout
-        try:
-            return call()
-        except Exception as error:  # The client raises its own errors and gRPC's.
-            raise Refused(error) from error
-
-    def put(self, key: str, timeout: float = 5) -> None:
-        self.ask(lambda: self.client.put(key, VALUE), timeout)
-
-    def get_local(self, key: str) -> None:
-        self.ask(lambda: self.client.get_response(key, serializable=True))
-
-    def is_leader(self) -> bool:
-        leader = self.ask(self.client.status).leader
-        return leader is not None and leader.name == self.name
-
-
-def retry(action: Callable[[], object]) -> float:
-    """Repeats an action until it neither fails nor returns False; returns the seconds it took."""
-    start = time.monotonic()
-    while time.monotonic() - start < 60:
-        with suppress(*FAILURES):
-            if action() is not False:
-                return time.monotonic() - start
-        time.sleep(0.005)
-    sys.exit("no success within 60 s")
-
-
-@contextmanager
-def room(count: int, policy: str) -> Iterator[list[Node]]:
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
-        nodes = [Node(Path(folder, f"n{index}")) for index in range(count)]
-        try:
-            nodes[0].start("--room", "bench", "--policy", policy)
-            retry(lambda: nodes[0].put("start"))
-            for node in nodes[1:]:
-                node.start("--no-room")
-                retry(node.room)
-                node.ask("room.join", 20, target=nodes[0].ask("invite.open")["link"])
-            yield nodes
-        finally:
-            for node in nodes:
-                node.kill()
-
-
-@contextmanager
-def etcd_cluster() -> Iterator[list[Etcd]]:
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(6)]
-    ports = [server.getsockname()[1] for server in sockets]
-    for server in sockets:
-        server.close()
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
-        members = [Etcd(Path(folder), index, ports) for index in range(3)]
-        try:
-            for member in members:
-                member.start()
-            yield members
-        finally:
-            for member in members:
-                member.kill()
+from concurrent_writes import Client, write_rate
+from large_state import FULL_KEYS, fill, size
+from servers import FAILURES, VALUE, Node, Server, etcd_cluster, leader_of, retry, room
 
 
 def kill_rounds(policy: str, rounds: int) -> bool:
-    """Each node counts up in a key that it writes in this round only."""
+    """Each node counts up in a key that it writes in this round only; the last round fills the store."""
     with room(5, policy) as nodes, ThreadPoolExecutor(5) as pool:
+        filled = FULL_KEYS - 1 - 5 * rounds
+        fill(nodes[0], filled)
         acknowledged: dict[str, int] = {}
         delays: list[float] = []
         lost = total = 0
@@ -209,8 +53,11 @@ def kill_rounds(policy: str, rounds: int) -> bool:
             delays.append(max(pool.map(lambda n: retry(lambda: n.put("start")), nodes)))
             for node in nodes:
                 retry(lambda: node.room().get("viewSize") == 5)
-                values = {v["key"]: v["value"] for v in node.ask("values.list")["values"]}
+                values = {v["key"]: v["value"] for v in node.ask("values.list", prefix="r")["values"]}
                 lost += sum(int(values.get(key, 0)) < last for key, last in acknowledged.items())
+        for node in nodes:
+            values = node.ask("values.list", 60, prefix="k")["values"]
+            lost += filled - sum(entry["value"] == VALUE for entry in values)
         print(f"{policy}: {rounds} rounds, {total} acknowledged writes, {lost} lost; all nodes write"
               f" {statistics.median(delays):.2f} s after the last start, at most {max(delays):.2f} s")
         return lost == 0 and max(delays) <= 3
@@ -218,13 +65,6 @@ def kill_rounds(policy: str, rounds: int) -> bool:
 
 def kills(rounds: str = "100") -> bool:
     return all([kill_rounds(policy, int(rounds)) for policy in ("available", "majority")])
-
-
-def leader_of(servers: Sequence[AnyServer]) -> AnyServer:
-    for server in servers:
-        retry(lambda: server.put("start"))
-    retry(lambda: sum(server.is_leader() for server in servers) == 1)
-    return next(server for server in servers if server.is_leader())
 
 
 def sample(servers: Sequence[Server], times: dict[str, list[float]]) -> None:
@@ -241,28 +81,30 @@ def sample(servers: Sequence[Server], times: dict[str, list[float]]) -> None:
     leader_of(servers)
 
 
-def compare_rates(node: Node, member: Etcd, clients: int, key_count: int) -> bool:
-    """Prints the medians of five paired runs of concurrent writes to the leaders."""
-    keys = itertools.cycle([f"k{number}" for number in range(key_count)])
-    path = f"{node.folder}/huddle/node.sock"
-    pairs = [(huddle_rate(path, clients, keys, VALUE), etcd_rate(member.client, clients, keys, VALUE))
-             for _ in range(5)]
-    ours, theirs = (statistics.median(column) for column in zip(*pairs))
-    ratios = sorted(mine / other for mine, other in pairs)
-    print(f"{clients} clients, {key_count} keys, writes/s: huddle {ours:,.0f}, etcd {theirs:,.0f},"
-          f" ratio {ratios[2]:.2f} ({ratios[0]:.2f} to {ratios[-1]:.2f})", flush=True)
-    return ratios[2] >= 0.9
+def compare_rates(ours: Callable[[], Client], theirs: Callable[[], Client], name: str, clients: int) -> float:
+    """Prints the medians of nine paired runs of writes to 1,000 keys, and returns that of the ratios."""
+    keys = itertools.cycle([f"k{number}" for number in range(1000)])
+    pairs = [[write_rate(connect, clients, keys, VALUE, 1.5) for connect in (ours, theirs)] for _ in range(9)]
+    rates = [statistics.median(run.per_second for run in side) for side in zip(*pairs)]
+    costs = [statistics.median(run.client_microseconds for run in side) for side in zip(*pairs)]
+    ratios = sorted(mine.per_second / other.per_second for mine, other in pairs)
+    print(f"{clients} clients, writes/s: huddle {rates[0]:,.0f}, {name} {rates[1]:,.0f},"
+          f" ratio {ratios[4]:.2f} ({ratios[0]:.2f} to {ratios[-1]:.2f});"
+          f" clients' processor time for a write: {costs[0]:.0f} and {costs[1]:.0f} µs", flush=True)
+    return ratios[4]
 
 
-def compare_throughput(nodes: Sequence[Node], members: Sequence[Etcd]) -> bool:
-    node, member = leader_of(nodes), leader_of(members)
-    holds = []
-    for key_count in 100, 1000:
-        for number in range(key_count):
-            node.put(f"k{number}")
-            member.put(f"k{number}")
-        holds += [compare_rates(node, member, clients, key_count) for clients in (1, 16, 64)]
-    return all(holds)
+def writes() -> bool:
+    with room(3, "majority") as nodes, etcd_cluster() as members:
+        node, member = leader_of(nodes), leader_of(members)
+        ratios = [compare_rates(node.connect, member.connect, "etcd", clients) for clients in (1, 16, 64)]
+    return ratios[-1] >= 1.1
+
+
+def compare(program: str) -> bool:
+    with room(3, "majority") as nodes, room(3, "majority", program) as others:
+        node, other = leader_of(nodes), leader_of(others)
+        return min(compare_rates(node.connect, other.connect, "other", clients) for clients in (1, 64)) >= 1
 
 
 def etcd() -> bool:
@@ -272,13 +114,12 @@ def etcd() -> bool:
         for _ in range(10):
             sample(nodes, ours)
             sample(members, theirs)
-        keeps_up = compare_throughput(nodes, members)
     ratios = {}
     for name in ours:
         huddle, other = statistics.median(ours[name]), statistics.median(theirs[name])
         ratios[name] = huddle / other
         print(f"{name}, median: huddle {huddle:.2f} ms, etcd {other:.2f} ms, ratio {ratios[name]:.2f}")
-    return keeps_up and ratios["write"] <= 1 and ratios["failover"] <= 1 / 3
+    return ratios["write"] <= 1 and ratios["failover"] <= 1 / 3
 
 
 def scale() -> bool:
@@ -287,13 +128,13 @@ def scale() -> bool:
         for done, total in (0, 10_000), (10_000, 100_000):
             for number in range(done, total):
                 node.put(f"k{number % 100}")
-            size = sum(file.stat().st_size for file in node.folder.rglob("rooms/*"))
+            stored = sum(file.stat().st_size for file in node.folder.rglob("rooms/*"))
             restarts = []
             for _ in range(5):
                 node.kill()
                 node.start()
                 restarts.append(1000 * retry(lambda: node.put("start")))
-            results.append((statistics.median(restarts), size / 1e6))
+            results.append((statistics.median(restarts), stored / 1e6))
             print(f"{total} writes: restart {results[-1][0]:.0f} ms, {results[-1][1]:.1f} MB")
     return all(late <= 2 * early for early, late in zip(*results))
 
@@ -356,5 +197,6 @@ def flood() -> bool:
 
 if __name__ == "__main__":
     parts: dict[str, Callable[..., bool]] = {
-        "kills": kills, "etcd": etcd, "scale": scale, "flood": flood}
+        "kills": kills, "etcd": etcd, "writes": writes, "compare": compare, "size": size, "scale": scale,
+        "flood": flood}
     sys.exit(0 if parts[sys.argv[1]](*sys.argv[2:]) else 1)
