@@ -139,4 +139,4 @@ def write_rate(
                     key.data.send(next(keys), value)
                 else:
                     pending -= 1
-        return Rate(done / (time.monotonic() - start), 1e6 * (time.thread_time() - processor_start) / done)
+    return Rate(done / (time.monotonic() - start), 1e6 * (time.thread_time() - processor_start) / done)

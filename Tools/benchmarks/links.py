@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from durability import HUDDLE, retry
+from servers import HUDDLE, retry
 from policer import Host
 from sharing import Viewer, in_sync, make_film
 

@@ -14,7 +14,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from durability import HUDDLE, Node, retry, room
+from servers import HUDDLE, Node, retry, room
 
 
 def shell(script: str, *prefix: str) -> None:
