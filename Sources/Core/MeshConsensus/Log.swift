@@ -99,7 +99,6 @@ struct Entry: Hashable, Sendable {
         return decodedPage ?? (try? machine.page(decoding: Array(bytes[Self.headerBytes...])))
     }
 
-    /// Decodes a page on arrival, because all pages of a merge are applied in one turn.
     mutating func decodePage(for machine: any StateMachine) { decodedPage = page(of: machine) }
 
     /// The command, if it is one.

@@ -91,8 +91,12 @@ struct CatchUp: Sendable {
     ) -> [Action] {
         switch inbound.message {
         case .entries(var batch):
-            for index in batch.entries.indices {
+            // All entries may be applied in one turn, so the costly steps are done as they arrive.
+            let head: UInt64 = staged?.head ?? context.log.head
+            for index in batch.entries.indices where batch.entries[index].position.index > head {
                 batch.entries[index].decodePage(for: context.log.pristine)
+                guard let command = batch.entries[index].command else { continue }
+                batch.entries[index].isVerified = context.log.verifier.isGenuine(command)
             }
             return receive(batch, inbound, &context)
         case .chunk, .page:

@@ -12,6 +12,7 @@ struct CommandVerifier: Sendable {
     private let digest: @Sendable ([UInt8]) -> Digest
     /// The latest batches with valid signatures; those of several members interleave in the log.
     private var recent: [Batch] = []
+    private var nodes: BatchProof.NodeCache = BatchProof.NodeCache()
 
     init(
         verify: @escaping @Sendable (Command) -> Bool,
@@ -24,7 +25,7 @@ struct CommandVerifier: Sendable {
     mutating func isGenuine(_ command: Command) -> Bool {
         guard let proof = command.proof else { return verify(command) }
         let batch: Batch = Batch(
-            root: proof.root(for: command, digest: digest),
+            root: proof.root(for: command, cache: &nodes, digest: digest),
             signer: command.origin.nodeID,
             signature: command.signature
         )

@@ -15,6 +15,9 @@ struct LogWriter: Sendable {
         var isStale: Bool = false
     }
 
+    /// The signatures that a restart may have to verify; they take about a second.
+    private static let signatureLimit: Int = 8192
+
     private let limits: RetentionLimits
     /// When to try again; `nil` unless the last write failed.
     private var retryAt: Instant?
@@ -34,6 +37,7 @@ struct LogWriter: Sendable {
     private var hashes: [Digest] = []
     private var snapshots: Digest = .zero
     private var bytesUntilSnapshot: Int = 0
+    private var signaturesSinceSnapshot: Int = 0
     private var snapshot: PendingSnapshot?
     /// `nil` while the disk's contents are unknown.
     private var pages: PageLedger?
@@ -62,6 +66,7 @@ struct LogWriter: Sendable {
         hashes = [state.log.baseHash] + state.log.entries.map(\.hash)
         snapshots = state.header.snapshots
         bytesUntilSnapshot = max(limits.snapshotSpacing, state.snapshotBytes) - state.log.byteCount
+        signaturesSinceSnapshot = state.log.entries.count(where: \.startsBatch)
     }
 
     /// The index up to which `log` is known to be on disk.
@@ -118,7 +123,8 @@ struct LogWriter: Sendable {
         guard inFlight == nil, retryAt.map({ $0 <= now }) ?? isDue else { return nil }
         forgetOutdated(in: log, pendingBranch: header.pendingBranch)
         // The entries before a view that has not committed may be many, and would be written again.
-        if snapshot == nil, hashes.isEmpty || bytesUntilSnapshot < 0 && isViewCommitted {
+        let isLong: Bool = bytesUntilSnapshot < 0 || signaturesSinceSnapshot > Self.signatureLimit
+        if snapshot == nil, hashes.isEmpty || isLong && isViewCommitted {
             snapshot = PendingSnapshot(
                 of: replicas(),
                 pendingBranch: header.pendingBranch,
@@ -138,7 +144,9 @@ struct LogWriter: Sendable {
         while let entry = log[base + UInt64(hashes.count)] {
             write.entries.append(entry.bytes)
             hashes.append(entry.hash)
-            if write.snapshots == nil { bytesUntilSnapshot -= entry.bytes.count }
+            guard write.snapshots == nil else { continue }
+            bytesUntilSnapshot -= entry.bytes.count
+            if entry.startsBatch { signaturesSinceSnapshot += 1 }
         }
         var header: StorageHeader = header
         header.snapshots = snapshots
@@ -188,6 +196,7 @@ struct LogWriter: Sendable {
         hashes = [pending.hash]
         snapshots = digest(roots)
         bytesUntilSnapshot = max(limits.snapshotSpacing, roots.count + pending.pages.byteCount)
+        signaturesSinceSnapshot = 0
         disk.keep(only: pending.pages)
         return write
     }
@@ -216,4 +225,9 @@ struct LogWriter: Sendable {
         }
         return true
     }
+}
+
+extension Entry {
+    /// Whether it has a command with a signature of its own, or the first command of a batch.
+    fileprivate var startsBatch: Bool { command.map { $0.proof?.isFirst ?? true } ?? false }
 }

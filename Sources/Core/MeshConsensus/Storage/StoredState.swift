@@ -181,9 +181,9 @@ package struct RecoveredState: Sendable {
             throw .invalid(at: 0)
         }
         (self.header, checkpoints, self.replica, self.log) = (header, replicas, replica, log)
+        let named: [any Page] = replica.machine.pages
         snapshotBytes =
-            stored.snapshots.reduce(0) { $0 + $1.count }
-            + replica.machine.pages.reduce(0) { $0 + $1.bytes.count }
+            stored.snapshots.reduce(0) { $0 + $1.count } + named.reduce(0) { $0 + $1.bytes.count }
         storedPages = ledger
     }
 }
