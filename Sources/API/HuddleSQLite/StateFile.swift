@@ -35,9 +35,9 @@ final class StateFile {
         (self.path, mark) = (path, WriteMark(ofDatabase: path))
         database = try SQLiteConnection(path: path)
         let isNew: Bool = try Self.version(of: database) < Self.format
-        // A write changes a few hundred bytes in each of two pages.
+        // Smaller pages double the processor time of a batch, and do not speed up a single write.
         for pragma in [
-            "page_size = 1024", "journal_mode = WAL", "synchronous = FULL",
+            "page_size = 4096", "journal_mode = WAL", "synchronous = FULL",
             "journal_size_limit = 4194304",
         ] {
             try database.run("PRAGMA \(pragma)")

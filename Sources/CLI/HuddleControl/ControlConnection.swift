@@ -53,8 +53,8 @@ final class ControlConnection {
     // MARK: Input
 
     /// Reads what has arrived, and submits the complete requests for which `refusal` returns `nil`.
-    func receive(refusal: (ClientRequest) -> ControlFailure?) {
-        let (bytes, isClosed): ([UInt8], Bool) = socket.receiveBytes()
+    func receive(expectsEnd: Bool, refusal: (ClientRequest) -> ControlFailure?) {
+        let (bytes, isClosed): ([UInt8], Bool) = socket.receiveBytes(expectsEnd: expectsEnd)
         input.append(bytes)
         (isOver, hasHungUp) = (isOver || isClosed, hasHungUp || isClosed)
         while let frame = nextFrame() {
@@ -120,6 +120,8 @@ final class ControlConnection {
 
     func send(_ item: ClientOutput) {
         switch item {
+        case .response(let tag, let written as WrittenValue):
+            write(LineEncoder.response(written, to: tag))
         case .response(let tag, let values as StoredValues):
             for piece in LineEncoder.listing(values.listing, to: tag) {
                 output.append(piece, isBulk: true)

@@ -120,12 +120,16 @@ package actor ControlServer: LoopActor {
     private func handle(_ id: Int, _ readiness: MeshNet.Readiness) {
         guard let connection = connections[id] else { return }
         if readiness.isWritable { connection.flush() }
-        if readiness.isReadable || readiness.isClosed { receive(on: id) }
+        if readiness.isReadable || readiness.isClosed {
+            receive(on: id, expectsEnd: readiness.isClosed)
+        }
         closeIfOver(id)
     }
 
-    private func receive(on id: Int) {
-        connections[id]?.receive { quota.allows($0, on: id) ? nil : quota.refusal }
+    private func receive(on id: Int, expectsEnd: Bool = true) {
+        connections[id]?.receive(expectsEnd: expectsEnd) {
+            quota.allows($0, on: id) ? nil : quota.refusal
+        }
     }
 
     /// Runs `body` on a connection that is still open, and closes it if that broke it.

@@ -7,6 +7,16 @@ struct LineEncoder {
     /// The members of a `message` event that name its sender, for each recent one.
     private var senders: [ParticipantID: (name: String, bytes: [UInt8])] = [:]
 
+    /// Spares the most frequent response the cost of `JSONEncoder`.
+    static func response(_ written: WrittenValue, to tag: RequestTag) -> OutputPiece {
+        let members: JSON = .record([
+            "key": .string(written.key), "revision": written.revision.map(JSON.string),
+        ])
+        var bytes: [UInt8] = Array(#"{"ok":true,"#.utf8)
+        bytes += Array(members.description.utf8).dropFirst().dropLast()
+        return OutputPiece(bytes + end(warnings: tag.warnings, id: tag.id))
+    }
+
     static func response(_ body: ClientOutput.Body?, to tag: RequestTag) -> OutputPiece {
         piece(for: body, retaining: tag.id) {
             var body: ClientOutput.Body? = body

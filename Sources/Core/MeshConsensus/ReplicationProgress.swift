@@ -9,6 +9,7 @@ struct ReplicationProgress: Sendable {
     private(set) var match: UInt64 = 0
     /// The next entry to send.
     private(set) var next: UInt64
+    private(set) var highestSent: UInt64 = 0
     private(set) var sentAt: Instant
     /// The entry that the follower last reported as missing.
     private(set) var reportedGap: UInt64?
@@ -24,6 +25,7 @@ struct ReplicationProgress: Sendable {
 
     mutating func recordSent(_ count: Int, now: Instant) {
         next += UInt64(count)
+        highestSent = max(highestSent, next - 1)
         sentAt = now
     }
 

@@ -44,9 +44,9 @@ package struct RetentionLimits: Hashable, Sendable {
     package var droppedParticipants: Int = 256
 
     /// The bytes above which a page of values is split.
-    package var pageBytes: Int = 4096
+    package var pageBytes: Int = 2048
     /// The pages that a download waits for at a time.
-    package var requestedPages: Int = 64
+    package var requestedPages: Int = 128
     /// The bytes of pages that accompany one write to the disk.
     package var storedPageBytes: Int = 256 << 10
     /// The bytes of entries between two snapshots on the disk, unless the state is larger.

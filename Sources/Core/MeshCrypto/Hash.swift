@@ -39,7 +39,7 @@ package enum Hash {
 
     /// H(label, x) of 32 bytes, as an identifier.
     package static func digest(_ label: Label, _ x: [UInt8]) -> Digest {
-        Digest(digest(label, x.raw) as [UInt8]) ?? .zero
+        Sodium.digest(label: label.rawValue, x)
     }
 
     /// H16(label, x) of 16 bytes.

@@ -44,6 +44,31 @@ package enum Sodium {
 
 // MARK: - Hashes
 
+extension Sodium {
+    /// Returns BLAKE2b-256 of `label ‖ 00 ‖ bytes`; it allocates nothing for a short input.
+    static func digest(label: String, _ bytes: [UInt8]) -> Digest {
+        precondition(isReady, "libsodium failed to initialize")
+        let start: Int = label.utf8.count + 1
+        let count: Int = start + bytes.count
+        var words: (UInt64, UInt64, UInt64, UInt64) = (0, 0, 0, 0)
+        unsafe withUnsafeTemporaryAllocation(of: UInt8.self, capacity: count) { input in
+            // A buffer with capacity has a start.
+            guard let first = input.baseAddress else { return }
+            _ = unsafe input.initialize(fromContentsOf: label.utf8)
+            unsafe input[start - 1] = 0
+            _ = unsafe input.extracting(start..<count).initialize(fromContentsOf: bytes)
+            unsafe withUnsafeMutableBytes(of: &words) { output in
+                guard let result = unsafe output.assumingMemoryBound(to: UInt8.self).baseAddress
+                else { return }
+                _ = unsafe crypto_generichash(result, 32, first, UInt64(count), nil, 0)
+            }
+        }
+        return Digest(
+            words: (words.0.bigEndian, words.1.bigEndian, words.2.bigEndian, words.3.bigEndian)
+        )
+    }
+}
+
 /// A BLAKE2b computation in progress, keyed or not.
 @safe
 struct HashState: ~Copyable {

@@ -189,7 +189,10 @@ package struct RoomState: Sendable {
     func owner(of process: ProcessID) -> NodeID { member(process)?.profile.owner ?? process.nodeID }
 
     func sessionIndex(_ id: SessionID) -> Int? {
-        sessions.firstIndex { $0.id == id }
+        // Iterating over the elements would copy each.
+        let sessions: Span<RoomSession> = sessions.span
+        for index in sessions.indices where sessions[index].id == id { return index }
+        return nil
     }
 
     func slotIndex(_ slot: String) -> Int? {

@@ -158,7 +158,7 @@ package struct ByteReader: ~Escapable {
     package mutating func readString(limit: Int) throws(WireError) -> String {
         let start = offset
         let bytes = try readBytes(try readCount(limit: limit))
-        guard let text = String(validating: bytes, as: UTF8.self) else {
+        guard let text = String(validUTF8: bytes[...]) else {
             throw .invalid(at: start)
         }
         return text

@@ -71,15 +71,19 @@ package final class UnixConnection {
         return result
     }
 
-    /// Reads what waits as it comes, up to 256 KiB, for a caller that cuts the lines itself.
+    /// Reads what waits as it comes, up to 257 KiB, for a caller that cuts the lines itself.
     ///
     /// Nobody uses both ways of reading on one connection. `isClosed` also if the connection broke.
-    package func receiveBytes() -> (bytes: [UInt8], isClosed: Bool) {
+    /// Unless the caller `expectsEnd`, an end that follows the bytes may be left for the next call.
+    package func receiveBytes(expectsEnd: Bool = true) -> (bytes: [UInt8], isClosed: Bool) {
         var bytes: [UInt8] = []
-        for _ in 0..<4 {
-            let count = readBytes(socket.number, limit: 64 << 10, appendingTo: &bytes)
+        for round in 0..<5 {
+            // Most requests are short, and a large buffer is slow to allocate.
+            let limit: Int = round == 0 ? 960 : 64 << 10
+            let count = readBytes(socket.number, limit: limit, appendingTo: &bytes)
             if -count == Int(SystemError.Code.again) { break }
             guard count > 0 else { return (bytes, true) }
+            if count < limit, !expectsEnd { break }
         }
         return (bytes, false)
     }

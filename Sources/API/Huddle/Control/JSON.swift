@@ -140,7 +140,7 @@ extension JSON: CustomStringConvertible {
 
     private static func quote(_ value: String, into text: inout String) {
         text += "\""
-        let isPlain: Bool = value.utf8.allSatisfy {
+        let isPlain: Bool = Array(value.utf8).allSatisfy {
             (0x20..<0x7f).contains($0) && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\")
         }
         guard !isPlain else { return text += value + "\"" }

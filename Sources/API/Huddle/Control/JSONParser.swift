@@ -1,3 +1,5 @@
+import MeshWire
+
 /// The reason why a text was rejected as JSON.
 package enum JSONError: Error, Hashable, Sendable {
     case syntax
@@ -68,6 +70,7 @@ struct JSONParser {
 
     private mutating func object(depth: Int) throws(JSONError) -> JSON {
         var members: [JSON.Member] = []
+        members.reserveCapacity(3)
         while try hasNext(before: "}", isFirst: members.isEmpty) {
             try expect("\"")
             let key: String = try string()
@@ -76,9 +79,12 @@ struct JSONParser {
         }
         // The sort is stable, so the first of equal keys stays.
         members.sort { $0.key < $1.key }
+        guard zip(members, members.dropFirst()).contains(where: { $0.key == $1.key }) else {
+            return .object(members)
+        }
+        hasRepeatedKey = true
         var unique: [JSON.Member] = []
         for member in members where member.key != unique.last?.key { unique.append(member) }
-        hasRepeatedKey = hasRepeatedKey || unique.count < members.count
         return .object(unique)
     }
 
@@ -126,7 +132,7 @@ struct JSONParser {
         var text: String = ""
         while true {
             let run: ArraySlice<UInt8> = take { $0 >= 0x20 && $0 != 0x22 && $0 != 0x5c }
-            guard let valid = String(validating: run, as: UTF8.self) else { throw .syntax }
+            guard let valid = String(validUTF8: run) else { throw .syntax }
             if text.isEmpty { text = valid } else { text += valid }
             if skip("\"") { return text }
             guard skip("\\") else { throw .syntax }

@@ -4,6 +4,9 @@ import MeshWire
 struct FollowerProgress: Sendable {
     /// The bytes of entries that fit into one datagram.
     private static let batchBytes: Int = 900
+    /// The bytes of one message in a burst, and the number of entries that make a burst.
+    private static let burstBytes: Int = 16 << 10
+    private static let burstCount: UInt64 = 6
 
     let process: ProcessID
     /// Whether the follower has confirmed the view.
@@ -102,7 +105,7 @@ struct FollowerProgress: Sendable {
             return (isInstalled, progressAt) = (false, .zero - Timeout.longAgo)
         }
         while replication.maySend(upTo: head),
-            var append = context.log.batch(replication.next...head, budget: Self.batchBytes)
+            var append = context.log.batch(replication.next...head, budget: budget(context))
         {
             // A follower that reports this gap may have been unable to restore the payloads.
             let isElided: Bool =
@@ -112,5 +115,17 @@ struct FollowerProgress: Sendable {
             replication.recordSent(append.entries.count, now: context.now)
             sentCommit = append.commit
         }
+    }
+
+    /// Returns the bytes of the next message.
+    ///
+    /// Large ones cost less, but a retry is recognized only if it has the same entries as the message
+    /// that is still on its way. So they are used for a first transmission on a fast link.
+    private func budget(_ context: Context) -> Int {
+        let isBurst: Bool =
+            replication.next > replication.highestSent
+            && context.log.head - replication.next >= Self.burstCount
+            && context.peers[process.tag]?.networkSlack(now: context.now) == .zero
+        return isBurst ? Self.burstBytes : Self.batchBytes
     }
 }

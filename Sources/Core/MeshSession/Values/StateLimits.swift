@@ -33,7 +33,13 @@ package struct StateLimits: Hashable, Sendable {
 
     /// Returns the bytes that count toward the room's limit.
     package func usage(of sessions: [RoomSession]) -> Int {
-        sessions.reduce(0) { $0 + $1.otherBytes + usage(of: $1.values.totals).byteCount }
+        // Iterating over the elements would copy each, for every write.
+        let sessions: Span<RoomSession> = sessions.span
+        var total: Int = 0
+        for index in sessions.indices {
+            total += sessions[index].otherBytes + usage(of: sessions[index].values.totals).byteCount
+        }
+        return total
     }
 
     /// Returns by how much anything but values may grow; it is not paged, and so has a limit of its own.

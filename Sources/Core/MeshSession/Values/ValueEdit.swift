@@ -18,7 +18,9 @@ package struct ValueEdit: Hashable, Sendable {
     @_lifetime(reader: copy reader)
     static func readList(_ reader: inout ByteReader) throws(WireError) -> [ValueEdit] {
         var edits: [ValueEdit] = []
-        for _ in 0..<(try reader.readCount(limit: countLimit)) { edits.append(try ValueEdit(reading: &reader)) }
+        for _ in 0..<(try reader.readCount(limit: countLimit)) {
+            edits.append(try ValueEdit(reading: &reader))
+        }
         return edits
     }
 

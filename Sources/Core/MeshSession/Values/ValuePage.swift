@@ -7,7 +7,7 @@ import MeshWire
 /// and to peers.
 final class ValuePage: Page {
     private struct Mark {
-        let start: UInt32
+        var start: UInt32
         let cost: UInt32
     }
 
@@ -24,13 +24,44 @@ final class ValuePage: Page {
         marks = records.map { record in
             let start: Int = writer.count
             record.encode(into: &writer)
-            totals += ValueTotals(cost: record.cost, isEphemeral: record.isEphemeral)
+            totals += record.totals
             return Mark(start: UInt32(start), cost: UInt32(record.cost))
         }
         bytes = writer.bytes
         self.digest = digest(writer.bytes)
         self.totals = totals
         hasPendingVersions = records.contains(where: \.isPending)
+    }
+
+    /// Copies a page, with `record` in place of none or one of its records.
+    init(
+        _ page: ValuePage,
+        replacing range: Range<Int>,
+        with record: ValueRecord,
+        digest: ([UInt8]) -> Digest
+    ) {
+        assert(range.count <= 1 && !page.hasPendingVersions)
+        let old: Range<Int> = page.offsets(of: range)
+        let growth: Int = record.byteCount - old.count
+        var writer: ByteWriter = ByteWriter(capacity: page.bytes.count + growth)
+        let source: [UInt8] = page.bytes
+        writer.write(source.raw.extracting(0..<old.lowerBound))
+        record.encode(into: &writer)
+        writer.write(source.raw.extracting(old.upperBound..<source.count))
+        var marks: [Mark] = page.marks
+        let mark: Mark = Mark(start: UInt32(old.lowerBound), cost: UInt32(record.cost))
+        if range.isEmpty { marks.insert(mark, at: range.lowerBound) }
+        marks[range.lowerBound] = mark
+        for index in range.lowerBound + 1..<marks.count {
+            marks[index].start = UInt32(Int(marks[index].start) + growth)
+        }
+        self.marks = marks
+        bytes = writer.bytes
+        self.digest = digest(writer.bytes)
+        totals =
+            page.totals + record.totals
+            - (range.isEmpty ? .zero : page.record(at: range.lowerBound, stamp: .zero).totals)
+        hasPendingVersions = record.isPending
     }
 
     convenience init(decoding bytes: [UInt8], digest: ([UInt8]) -> Digest) throws(WireError) {
@@ -70,11 +101,22 @@ final class ValuePage: Page {
         }
     }
 
+    /// Returns the index of a key's record, or an empty range where that would be.
+    func indices(of key: ArraySlice<UInt8>) -> Range<Int> {
+        let index: Int = lowerBound(of: key)
+        return index..<(index < count && self.key(at: index) == key ? index + 1 : index)
+    }
+
+    /// Returns where consecutive records are in ``bytes``.
+    func offsets(of indices: Range<Int>) -> Range<Int> {
+        func offset(_ index: Int) -> Int { index < count ? Int(marks[index].start) : bytes.count }
+        return offset(indices.lowerBound)..<offset(indices.upperBound)
+    }
+
     func record(at index: Int, stamp: Position) -> ValueRecord {
-        let end: Int = index + 1 < marks.count ? Int(marks[index + 1].start) : bytes.count
-        return ValueRecord(
+        ValueRecord(
             in: bytes,
-            range: Int(marks[index].start)..<end,
+            range: offsets(of: index..<index + 1),
             cost: Int(marks[index].cost),
             stamp: stamp
         )

@@ -41,6 +41,7 @@ struct ValueRecord: Sendable {
     var byteCount: Int { range.count }
     var key: ArraySlice<UInt8> { Self.key(in: bytes, at: range.lowerBound) }
     var isEphemeral: Bool { bytes[range.lowerBound + Self.flagOffset] != 0 }
+    var totals: ValueTotals { ValueTotals(cost: cost, isEphemeral: isEphemeral) }
     var isPending: Bool { version == .zero }
 
     var version: Position {
@@ -71,7 +72,7 @@ struct ValueRecord: Sendable {
         let isEphemeral: Bool = try reader.readFlag()
         let length: Int = Int(try reader.read(UInt16.self))
         guard length <= Limits.keyBytes,
-            let key = String(validating: try reader.readBytes(length), as: UTF8.self)
+            let key = String(validUTF8: try reader.readBytes(length)[...])
         else { throw .invalid(at: reader.offset) }
         var value: StoredValue = StoredValue(
             content: try reader.readContent(),

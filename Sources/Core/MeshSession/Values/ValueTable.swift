@@ -46,9 +46,7 @@ package struct ValueTable: Hashable, Sendable {
     package subscript(key: String) -> StoredValue? { record(for: key)?.entry.value }
 
     /// Returns the totals of one key, without decoding its value.
-    func totals(of key: String) -> ValueTotals {
-        record(for: key).map { ValueTotals(cost: $0.cost, isEphemeral: $0.isEphemeral) } ?? .zero
-    }
+    func totals(of key: String) -> ValueTotals { record(for: key)?.totals ?? .zero }
 
     /// Returns the first `limit` entries whose keys begin with a prefix, in order.
     package func slices(withPrefix prefix: String, limit: Int = .max) -> [Slice] {
@@ -89,8 +87,7 @@ package struct ValueTable: Hashable, Sendable {
         guard !directory.isEmpty else { return nil }
         let key: ArraySlice<UInt8> = ArraySlice(key.utf8)
         let page: StampedPage = directory[directory.index(forKey: key)]
-        let index: Int = page.page.lowerBound(of: key)
-        return index < page.page.count && page.page.key(at: index) == key ? page[index] : nil
+        return page.page.indices(of: key).first.map { page[$0] }
     }
 
     // MARK: Changing
@@ -99,6 +96,11 @@ package struct ValueTable: Hashable, Sendable {
 
     /// Writes each page that the updates touch once; of two updates of a key, the later one counts.
     mutating func apply(_ updates: [Update], _ paging: Paging) {
+        if updates.count == 1, let value = updates[0].value,
+            splice(ValueRecord(updates[0].key, value), paging)
+        {
+            return
+        }
         var rest: ArraySlice<(key: ArraySlice<UInt8>, record: ValueRecord?)> = updates.map {
             key,
             value in
@@ -135,6 +137,23 @@ package struct ValueTable: Hashable, Sendable {
             directory[index] = StampedPage(page: page.page, stamp: position)
         }
         resolveSinglePage(paging)
+    }
+
+    /// Writes one record without taking its page apart, unless that page needs a split, a join or its stamp.
+    private mutating func splice(_ record: ValueRecord, _ paging: Paging) -> Bool {
+        guard !directory.isEmpty else { return false }
+        let key: ArraySlice<UInt8> = record.key
+        let index: Int = directory.index(forKey: key)
+        let page: ValuePage = directory[index].page
+        let range: Range<Int> = page.indices(of: key)
+        let growth: Int = record.byteCount - page.offsets(of: range).count
+        let size: Int = page.bytes.count + growth
+        guard !page.hasPendingVersions, size <= paging.pageBytes, growth >= 0 || !paging.joins(size)
+        else { return false }
+        directory[index] = StampedPage(
+            page: ValuePage(page, replacing: range, with: record, digest: paging.digest)
+        )
+        return true
     }
 
     private mutating func replace(
