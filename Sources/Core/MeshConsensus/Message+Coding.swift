@@ -38,7 +38,7 @@ extension Message {
         case .leave: put(0x1a)
         case .leaveAnswer: put(0x1b)
         case .kicked: put(0x1c)
-        case .planning: put(0x1d)
+        case .planning: put(0x1e)
         case .join(let join): put(0x20, join)
         case .offer(.delta(let genesis, let index)): put(0x21, UInt8(0), genesis, index)
         case .offer(.manifest(let manifest)): put(0x21, UInt8(1), manifest)
@@ -101,7 +101,7 @@ extension ByteReader {
         case 0x1a: return .leave
         case 0x1b: return .leaveAnswer
         case 0x1c: return .kicked
-        case 0x1d: return .planning
+        case 0x1e: return .planning
         case 0x20: return try .join(take())
         case 0x21:
             switch try read(UInt8.self) {

@@ -147,9 +147,9 @@ enum MessageType: UInt8, CaseIterable, Sendable {
     case relay
     case prevote = 0x10
     case would, prepare, promise, reject, fetch, entries, install, installed
-    case handover, leave, leaveack, kicked, ended
+    case handover, leave, leaveack, kicked, ended, planning
     case join = 0x20
-    case offer, chunk, chunkreq
+    case offer, chunk, chunkreq, pagereq, page
     case mergeoffer = 0x28
     case forkpoints, branch, mergeend
     case readindex = 0x30
