@@ -195,8 +195,8 @@ final class SessionHub {
             observers.turnover.send(Turnover(who, leavingBecause: reason))
             publish(.left(node.participant(who)))
         case .leadChanged: publish(.lead(node.lead(of: key)))
-        case .valueChanged(_, let key, let value, _):
-            observers.values.send(key, value)
+        case .valueChanged(_, let name, let value, _):
+            observers.values.send(name, value) { node.state(of: key)?.values }
         case .valuesReplaced(_, let old, let new): observers.values.replace(old, with: new)
         case .logAppended(_, let record):
             let entry = LogEntry(record)

@@ -5,13 +5,16 @@ import Synchronization
 /// The changes under one prefix that wait for one reader.
 ///
 /// A step that changes many values waits as two tables, whose difference the reader works out as it goes.
+/// That takes a while, so if too many changes queue up behind it, they become such a step too.
 package final class ValueFeed: Sendable {
     private struct State {
         /// In the order in which they are read.
-        var current: ValueDifference?
+        var current: (changes: ValueDifference, result: ValueTable)?
         var earlier: Queue<ValueChange> = Queue()
         var replacement: (old: ValueTable, new: ValueTable)?
         var later: Queue<ValueChange> = Queue()
+        /// Whether `replacement` follows the session's table, in place of further single changes.
+        var isCoalescing: Bool = false
         var hasDropped: Bool = false
     }
 
@@ -54,7 +57,9 @@ package final class ValueFeed: Sendable {
         self.prefix = prefix
         state = Mutex(
             State(
-                current: initial.map { ValueDifference(from: ValueTable(), to: $0, prefix: prefix) }
+                current: initial.map {
+                    (ValueDifference(from: ValueTable(), to: $0, prefix: prefix), $0)
+                }
             )
         )
     }
@@ -69,16 +74,27 @@ package final class ValueFeed: Sendable {
     /// Returns the reader's end; call it once.
     func makeSequence() -> MailboxSequence<ValueChange> { MailboxSequence(source: Reader(self)) }
 
-    fileprivate func send(_ key: String, _ value: StoredValue?) {
+    /// `table` returns the session's values with this change, and possibly with later ones of the same turn.
+    fileprivate func send(_ key: String, _ value: StoredValue?, table: () -> ValueTable?) {
         guard key.utf8.starts(with: prefix.utf8) else { return }
         let change: ValueChange = ValueChange(key: key, value: value.flatMap(Value.init))
         state.withLock { state in
+            let isFull: Bool = state.earlier.count + state.later.count >= Self.capacity
+            if isFull || state.isCoalescing,
+                let old = state.replacement?.old ?? state.current?.result, let new = table()
+            {
+                if state.replacement == nil { state.earlier.removeAll() }
+                state.later.removeAll()
+                state.replacement = (old, new)
+                state.isCoalescing = true
+                return
+            }
             if state.replacement == nil {
                 state.earlier.append(change)
             } else {
                 state.later.append(change)
             }
-            guard state.earlier.count + state.later.count > Self.capacity else { return }
+            guard isFull else { return }
             state.hasDropped = true
             if state.earlier.popFirst() == nil { _ = state.later.popFirst() }
         }
@@ -99,7 +115,7 @@ package final class ValueFeed: Sendable {
     private func pop() -> ValueChange? {
         state.withLock { state in
             while true {
-                while let change = state.current?.next() {
+                while let change = state.current?.changes.next() {
                     let value: Value? = change.new.flatMap(Value.init)
                     // Counters and sets are not part of the public API.
                     if value != nil || change.new == nil {
@@ -109,7 +125,8 @@ package final class ValueFeed: Sendable {
                 state.current = nil
                 if let change = state.earlier.popFirst() { return change }
                 guard let (old, new) = state.replacement.take() else { return nil }
-                state.current = ValueDifference(from: old, to: new, prefix: prefix)
+                state.current = (ValueDifference(from: old, to: new, prefix: prefix), new)
+                state.isCoalescing = false
                 swap(&state.earlier, &state.later)
             }
         }
@@ -127,9 +144,9 @@ final class ValueFeeds {
         feeds.append(feed)
     }
 
-    func send(_ key: String, _ value: StoredValue?) {
+    func send(_ key: String, _ value: StoredValue?, table: () -> ValueTable?) {
         feeds.removeAll(where: \.isAbandoned)
-        for feed in feeds { feed.send(key, value) }
+        for feed in feeds { feed.send(key, value, table: table) }
     }
 
     func replace(_ old: ValueTable, with new: ValueTable) {
