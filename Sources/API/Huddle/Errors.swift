@@ -346,7 +346,7 @@ extension ValueError: CustomStringConvertible {
         case .conflict(nil): "no such value"
         case .tooLarge(let limit): "too long: the limit is \(limit) bytes"
         case .full(let limit):
-            "the session's value store is full: the limit is \(limit)"
+            "the value store is full: the limit is \(limit)"
                 + Self.explanation(ofLimit: limit)
         case .wrongKind: "the key holds a value of a different type"
         case .failed(let error): error.description

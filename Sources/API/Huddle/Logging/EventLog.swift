@@ -41,10 +41,10 @@ final class EventLog {
         case .merged(let summary):
             write(
                 .merge,
-                "merged a partition: \(summary.applied) applied, \(summary.conflicting) conflicting"
+                "merged a partition: of the losing side's commands, \(summary.applied) applied, \(summary.conflicting) conflicting"
             )
         case .writesDiscarded(let count):
-            warn(.merge, "a merge discarded \(count) write(s) of this side")
+            warn(.merge, "a merge discarded \(count) command(s) of this side")
         case .inviteUsed(let slot, let guest):
             write(.invitation, "invitation \(slot) admitted \(name(guest, node))", guest)
         case .inviteBurned(let slot, let reason): write(.invitation, "\(reason) (number \(slot))")

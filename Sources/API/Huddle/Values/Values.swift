@@ -95,15 +95,19 @@ public struct Values: Sendable {
 
     /// The keys of this node's own state that begin with `prefix`, and their values, sorted by key.
     ///
-    /// It takes time only for the values that it returns.
-    public func all(withPrefix prefix: String) async -> [(key: String, value: Value)] {
-        await listing(prefix: prefix).parts.flatMap(\.values)
+    /// It returns at most the first `limit`, and takes time only for those.
+    public func all(
+        withPrefix prefix: String,
+        limit: Int = .max
+    ) async -> [(key: String, value: Value)] {
+        await listing(prefix: prefix, limit: max(limit, 0)).parts.flatMap(\.values)
     }
 
     /// Changes from now on, in the order of the room's log.
     ///
     /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole. An import or a
     /// merge of many values does not count toward that, and its changes come in the order of their keys.
+    /// If the reader falls that far behind during such a step, it gets the latest value of each changed key.
     /// The sequence finishes when the session ends or the node leaves the room.
     public func changes() async -> MailboxSequence<ValueChange> { await changes(withPrefix: "") }
 

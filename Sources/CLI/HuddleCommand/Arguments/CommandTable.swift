@@ -462,6 +462,7 @@ let commandTable: [CommandSpecification] = [
             .value("--default", "VALUE", "get: print this if the key has no value"),
             .flag("--ephemeral", "set: keep the value only while this command runs"),
             .value("--prefix", "TEXT", "list, watch: only the keys that begin with this"),
+            .value("--limit", "N", "list: only the first N keys"),
             .flag("--initial", "watch: begin with the present values"),
             .flag("--replace", "import: also delete the values that the file lacks"),
             .flag("--no-newline", "get: do not add a newline after the value"),

@@ -20,11 +20,14 @@ enum BackupCommands {
                 $0.isEphemeral != true
             }
         )
+        // Decoding a large list takes long enough for a person to interrupt it.
+        try Signals.check()
         guard path != "-" else {
             Terminal.show(backup.text)
             return ExitCode.success
         }
         try protectBackup(at: path, from: backup, invocation)
+        try Signals.check()
         try write(backup, to: path)
         let count: Int = backup.values.count
         let summary: JSON = ["exported": .count(count)]

@@ -120,14 +120,20 @@ enum StatusCommand {
         return (lines + faults(status)).joined(separator: "\n")
     }
 
-    /// One line for each session that has values.
+    /// One line for each session that has values, and one for the room if there are several.
     private static func describe(_ usage: StateUsage) -> [String] {
-        usage.sessions.map { session in
-            let keys: String = session.keys == 1 ? "1 key" : "\(session.keys) keys"
-            let percent: Int = Int(100 * max(usage.fullness(of: session), usage.roomFullness))
-            return
-                "\(label("values"))\(session.name.printable)  \(keys), \((session.bytes + 1023) / 1024) KiB, \(percent) % full"
+        func size(_ bytes: Int, _ fullness: Double) -> String {
+            "\((bytes + 1023) / 1024) KiB, \(Int(100 * fullness)) % full"
         }
+        var lines: [String] = usage.sessions.map { session in
+            let keys: String = session.keys == 1 ? "1 key" : "\(session.keys) keys"
+            return
+                "\(session.name.printable)  \(keys), \(size(session.bytes, usage.fullness(of: session)))"
+        }
+        if lines.count > 1 {
+            lines.append("all sessions  \(size(usage.bytes, usage.roomFullness))")
+        }
+        return lines.map { label("values") + $0 }
     }
 
     /// Who is away: each in a line of its own, or all in one if they are many.

@@ -50,7 +50,9 @@ extension ValuesCommand {
         if paragraphs.isEmpty { paragraphs.append("no conflicts") }
         if unlisted > 0 {
             paragraphs.append(
-                Style.yellow("\(unlisted) more not recorded: the conflict list is full")
+                Style.yellow(
+                    "since the room was created, \(unlisted) more losing values did not fit in this list"
+                )
             )
         }
         return paragraphs.joined(separator: "\n")

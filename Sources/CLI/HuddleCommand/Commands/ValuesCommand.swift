@@ -8,7 +8,7 @@ enum ValuesCommand {
     /// Options, and the subcommands that take them.
     private static let restrictedOptions: KeyValuePairs<String, [String]> = [
         "--default": ["get"], "--ephemeral": ["set"], "--prefix": ["list", "watch"],
-        "--initial": ["watch"],
+        "--initial": ["watch"], "--limit": ["list"],
     ]
 
     @MainActor
@@ -57,9 +57,13 @@ enum ValuesCommand {
         case "watch": return try watch(invocation, session: session, key: words.dropFirst().first)
         case "list":
             let prefix: String? = invocation.value("--prefix")
-            return try invocation.run(.listValues(session: session, local: local, prefix: prefix)) {
-                list($0, prefix: prefix)
-            }
+            let request: Request = .listValues(
+                session: session,
+                local: local,
+                prefix: prefix,
+                limit: try invocation.number("--limit", in: 1...1_000_000)
+            )
+            return try invocation.run(request) { list($0, prefix: prefix) }
         case "get": return try get(words[1], invocation)
         case "delete":
             return try invocation.run(

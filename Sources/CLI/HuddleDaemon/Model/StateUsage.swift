@@ -5,7 +5,7 @@ import MeshWire
 package struct StateUsage: Codable, Sendable {
     package struct Session: Codable, Sendable {
         package let id: String
-        /// `room`, or the session's activity.
+        /// `room`, the name of another standing session, or a session's activity.
         package let name: String
         package let keys: Int
         package let bytes: Int
@@ -28,7 +28,7 @@ package struct StateUsage: Codable, Sendable {
         sessions = usage.sessions.map {
             Session(
                 id: hexadecimal($0.id.bytes),
-                name: $0.activity ?? "room",
+                name: $0.activity.map { String($0.trimmingPrefix("huddle.")) } ?? "room",
                 keys: $0.usage.keyCount,
                 bytes: $0.usage.byteCount
             )
@@ -39,15 +39,18 @@ package struct StateUsage: Codable, Sendable {
     /// The largest share of a limit that is used, from 0 to 1.
     package var fullness: Double { sessions.map(fullness(of:)).reduce(roomFullness, max) }
 
-    /// One message for each limit that is near; it does not change while the usage stays above the threshold.
+    /// One message for each limit that is near; it changes only once more, when that limit is reached.
     package var warnings: [String] {
-        let threshold: Double = 0.8
-        let ofSessions: [String] = sessions.filter { fullness(of: $0) >= threshold }.map {
-            "session '\($0.name)' has reached 80 % of its limit for values; delete those that are no longer needed"
+        var limits: [(subject: String, used: Int, limit: Int, unit: String)] = []
+        for session in sessions {
+            limits.append(("session '\(session.name)'", session.keys, sessionKeyLimit, "keys"))
+            limits.append(("session '\(session.name)'", session.bytes, sessionByteLimit, "bytes"))
         }
-        let ofRoom: String =
-            "the room has reached 80 % of its limit; delete values, or end sessions"
-        return ofSessions + (roomFullness >= threshold ? [ofRoom] : [])
+        limits.append(("the room", bytes, byteLimit, "bytes"))
+        return limits.filter { 5 * $0.used >= 4 * $0.limit }.map {
+            "\($0.subject) has \($0.used < $0.limit ? "used at least 80 % of" : "reached") its limit of "
+                + "\($0.limit) \($0.unit); delete the values that are no longer needed"
+        }
     }
 
     package func fullness(of session: Session) -> Double {

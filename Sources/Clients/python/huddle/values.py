@@ -61,9 +61,10 @@ class Values:
         """Returns a key's value, or `None` if it has none."""
         return run(self._store.get(key, local=local))
 
-    def all(self, *, local: bool = False, prefix: str | None = None) -> dict[str, Value]:
-        """Returns every key with its value, or those that begin with `prefix`."""
-        return run(self._store.all(local=local, prefix=prefix))
+    def all(self, *, local: bool = False, prefix: str | None = None,
+            limit: int | None = None) -> dict[str, Value]:
+        """Returns every key with its value, or those that begin with `prefix`; at most the first `limit`."""
+        return run(self._store.all(local=local, prefix=prefix, limit=limit))
 
     def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
             if_absent: bool = False, ephemeral: bool = False) -> str:

@@ -25,9 +25,11 @@ class Store:
                 return None
             raise
 
-    async def all(self, *, local: bool = False, prefix: str | None = None) -> dict[str, Value]:
-        """Returns every key with its value, or those that begin with `prefix`."""
-        response = await self._request("values.list", session=self._session, local=local, prefix=prefix)
+    async def all(self, *, local: bool = False, prefix: str | None = None,
+                  limit: int | None = None) -> dict[str, Value]:
+        """Returns every key with its value, or those that begin with `prefix`; at most the first `limit`."""
+        response = await self._request("values.list", session=self._session, local=local, prefix=prefix,
+                                       limit=limit)
         return {entry["key"]: Value.parse(entry) for entry in response["values"]}
 
     async def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
