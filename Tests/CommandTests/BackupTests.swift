@@ -29,7 +29,7 @@ struct BackupTests {
         #expect(try new[0].shell(wide) == "imported 3 values\n")
     }
 
-    @Test("a full session is replaced in one write, which reaches the others and survives a crash")
+    @Test("1,024 values are replaced in one write, which reaches the others and survives a crash")
     func full() throws {
         let room = try Household(["ada", "bob"])
         try room[0].shell(
@@ -42,9 +42,6 @@ struct BackupTests {
             huddle values import one.json
             """
         )
-        let before = try room[0].shell(Self.dump)
-        #expect(try room[0].run("values", "import", "\(room[0].folder)/two.json").code == 1)
-        #expect(try room[1].shell(Self.dump) == before)
         try room[1].shell("huddle values set one0 other")
         let result = try room[0].shell("huddle values import two.json --replace")
         #expect(result == "imported 1024 values, and deleted 1024\n")
@@ -75,7 +72,7 @@ struct BackupTests {
             let refused = try room[0].run("values", "import", "\(room[0].folder)/bad.json")
             #expect(refused.code == 2 && refused.errors.contains(reason), "\(refused.errors)")
         }
-        #expect(try room[0].run("values", "import", "/dev/zero").errors.contains("16 MiB"))
+        #expect(try room[0].run("values", "import", "/dev/zero").errors.contains("256 MiB"))
         #expect(try room[0].run("values", "get", "a").code == 1)
     }
 

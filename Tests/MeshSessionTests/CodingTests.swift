@@ -71,6 +71,9 @@ import Testing
             ),
             .declineHosting,
             .appendCommands(CommandBatch(writer: 7, previous: 9, payloads: [[], [1]])),
+            .importValues(3, .begin(isReplacing: true)),
+            .importValues(3, .part(0, [ValueEdit(key: "k", value: [1])])),
+            .importValues(3, .commit(parts: 1)), .importValues(3, .cancel),
             .saveSnapshot(
                 MachineSnapshot(name: "m", version: 2, mark: .start, bytes: [1]),
                 replacing: position
@@ -154,7 +157,7 @@ import Testing
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
             numbers == [0x01, 0x04] + Array(0x10...0x1b) + Array(0x20...0x2d)
-                + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40, 0x101, 0x102, 0x103, 0x104, 0x105]
+                + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40, 0x101, 0x102, 0x103, 0x104, 0x105, 0x106]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))
     }

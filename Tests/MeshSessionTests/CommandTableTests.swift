@@ -73,6 +73,12 @@ import Testing
             .accepted,
             .accepted
         ),
+        row(
+            .importValues(1, .begin(isReplacing: false)),
+            .refused(.notJoined),
+            .accepted,
+            .accepted
+        ),
         row(.leave, .refused(.notJoined), .accepted, .accepted),
         row(
             .expire(.zero),

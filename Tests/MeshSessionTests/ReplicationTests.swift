@@ -342,6 +342,10 @@ struct Follower: Equatable {
                 sessions[id]?.lead = new
             case .leadModeChanged(let id, let mode): sessions[id]?.leadMode = mode
             case .valueChanged(let id, let key, let value, _): sessions[id]?.values[key] = value
+            case .valuesReplaced(let id, let old, let new):
+                for change in ValueDifference(from: old, to: new) {
+                    sessions[id]?.values[change.key] = change.new
+                }
             case .attachmentAdded(let id, let record): sessions[id]?.journal.append(record)
             case .attachmentRemoved(let id, let attachment):
                 sessions[id]?.journal.removeAll { $0.entry.id == attachment }
