@@ -1,6 +1,6 @@
 """Writes to Huddle and to etcd through clients of the same cost, which share the servers' processors.
 
-Each client is a bare socket with one write in flight. A gRPC library would use several times as much
+Each client is a bare Unix socket with one write in flight. A gRPC library would use several times as much
 processor time as Huddle's client, and so slow etcd down.
 """
 
@@ -57,9 +57,9 @@ def field(tag: int, text: str) -> bytes:
 class EtcdClient:
     """Speaks just enough HTTP/2 for unary calls of gRPC."""
 
-    def __init__(self, port: int) -> None:
-        self.connection = socket.create_connection(("127.0.0.1", port))
-        self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, path: str) -> None:
+        self.connection = socket.socket(socket.AF_UNIX)
+        self.connection.connect(path)
         self.connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
                                 + frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
         literals = [(b":path", b"/etcdserverpb.KV/Put"), (b":authority", b"etcd"),

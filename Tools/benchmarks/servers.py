@@ -98,16 +98,18 @@ class Etcd:
         urls = [f"http://127.0.0.1:{port}" for port in ports]
         self.command = [
             "etcd", f"--name=e{index}", f"--data-dir={folder}/e{index}",
-            f"--listen-client-urls={urls[index]}", f"--advertise-client-urls={urls[index]}",
+            f"--listen-client-urls={urls[index]},unix://e{index}:1", f"--advertise-client-urls={urls[index]}",
             f"--listen-peer-urls={urls[index + 3]}",
             f"--initial-advertise-peer-urls={urls[index + 3]}",
             "--initial-cluster=" + ",".join(f"e{n}={urls[n + 3]}" for n in range(3))]
-        self.name, self.port = f"e{index}", ports[index]
+        self.folder = folder
+        self.name = f"e{index}"
+        self.port = ports[index]
         self.process: subprocess.Popen[bytes] | None = None
         self.client: Any = None
 
     def start(self) -> None:
-        self.process = subprocess.Popen(self.command, stderr=subprocess.DEVNULL)
+        self.process = subprocess.Popen(self.command, cwd=self.folder, stderr=subprocess.DEVNULL)
         backoff = [(f"grpc.{bound}_reconnect_backoff_ms", 100) for bound in ("initial", "max")]
         self.client = importlib.import_module("etcd3").client("127.0.0.1", self.port, grpc_options=backoff)
 
@@ -130,7 +132,7 @@ class Etcd:
         self.ask(lambda: self.client.get_response(key, serializable=True))
 
     def connect(self) -> EtcdClient:
-        return EtcdClient(self.port)
+        return EtcdClient(f"{self.folder}/{self.name}:1")
 
     def is_leader(self) -> bool:
         leader = self.ask(self.client.status).leader
