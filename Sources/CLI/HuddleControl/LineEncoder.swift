@@ -10,10 +10,11 @@ struct LineEncoder {
     /// Spares the most frequent response the cost of `JSONEncoder`.
     static func response(_ written: WrittenValue, to tag: RequestTag) -> OutputPiece {
         let members: JSON = .record([
-            "key": .string(written.key), "revision": written.revision.map(JSON.string),
+            "ok": .bool(true), "key": .string(written.key),
+            "revision": written.revision.map(JSON.string),
         ])
-        var bytes: [UInt8] = Array(#"{"ok":true,"#.utf8)
-        bytes += Array(members.description.utf8).dropFirst().dropLast()
+        var bytes: [UInt8] = members.encoded
+        bytes.removeLast()
         return OutputPiece(bytes + end(warnings: tag.warnings, id: tag.id))
     }
 
@@ -36,7 +37,12 @@ struct LineEncoder {
     static func listing(_ listing: ValueListing, to tag: RequestTag) -> [OutputPiece] {
         let parts: [OutputPiece] = listing.parts.enumerated().map { index, part in
             OutputPiece(byteCount: part.byteCount) {
-                Array(members(of: StoredValues.values(in: part)).dropFirst(index == 0 ? 1 : 0))
+                let values: [JSON] = StoredValues.values(in: part).map(\.json)
+                guard !values.isEmpty else { return [] }
+                var bytes: [UInt8] = JSON.array(values).encoded
+                bytes[0] = UInt8(ascii: ",")
+                bytes.removeLast()
+                return index == 0 ? Array(bytes[1...]) : bytes
             }
         }
         return [OutputPiece(Array(#"{"ok":true,"values":["#.utf8))] + parts

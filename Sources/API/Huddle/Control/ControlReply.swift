@@ -34,14 +34,22 @@ package struct ControlReply: Sendable {
         return try Self.decode(line)
     }
 
+    /// Returns the line without types, which is several times as fast for a long one.
+    package func parse() throws(ControlFailure) -> JSON {
+        if let error = header.error { throw error }
+        guard let json = try? JSON(parsing: line) else { throw Self.malformed }
+        return json
+    }
+
+    private static var malformed: ControlFailure {
+        ControlFailure("protocol", "the node's response is not valid JSON of the expected form")
+    }
+
     private static func decode<Body: Decodable>(_ line: [UInt8]) throws(ControlFailure) -> Body {
         do {
             return try JSONDecoder().decode(Body.self, from: Data(line))
         } catch {
-            throw ControlFailure(
-                "protocol",
-                "the node's response is not valid JSON of the expected form"
-            )
+            throw malformed
         }
     }
 }

@@ -15,15 +15,22 @@ enum BackupCommands {
             session: invocation.value("--session"),
             local: invocation.has("--local")
         )
+        guard let entries = try invocation.ask(request).parse()["values"]?.elements else {
+            throw Failure("protocol", "the node's response has no list of values")
+        }
         let backup: ValueBackup = ValueBackup(
-            values: try invocation.ask(request).decode(ValueList.self).values.filter {
-                $0.isEphemeral != true
+            values: entries.filter { $0["isEphemeral"]?.flag != true }.map {
+                ValueInfo(
+                    importing: $0["key"]?.text ?? "",
+                    value: $0["value"]?.text,
+                    encoding: $0["encoding"]?.text
+                )
             }
         )
         // Decoding a large list takes long enough for a person to interrupt it.
         try Signals.check()
         guard path != "-" else {
-            Terminal.show(backup.text)
+            Terminal.show(String(decoding: backup.contents, as: UTF8.self))
             return ExitCode.success
         }
         try protectBackup(at: path, from: backup, invocation)
@@ -52,7 +59,7 @@ enum BackupCommands {
         var size: Int = 0
         var total: Int = 0
         for entry in backup.values.map(ValueBackup.entry(for:)) {
-            let bytes: Int = entry.description.utf8.count + 1
+            let bytes: Int = entry.encoded.count + 1
             if size + bytes > requestBytes, !part.isEmpty {
                 let fields: [JSON.Member] = [
                     JSON.Member("values", .array(part)), JSON.Member("more", true),
@@ -129,7 +136,7 @@ enum BackupCommands {
             try PrivateFile.replace(
                 url.lastPathComponent,
                 in: folder,
-                with: Array(backup.text.utf8)
+                with: backup.contents
             )
         } catch {
             throw Failure("file", "cannot write \(path.printable): \(systemMessage(error.code))")
@@ -141,8 +148,13 @@ enum BackupCommands {
             throw unusable("cannot read \(name): \(systemMessage(errno))")
         }
         defer { close(descriptor) }
+        var size: Int = 0
+        if path != "-", case .file(let bytes, _)? = try? FilePath(argument: path).kind() {
+            size = Int(clamping: bytes)
+        }
         var contents: [UInt8] = []
-        while contents.count <= ValueBackup.byteLimit {
+        contents.reserveCapacity(min(size, ValueBackup.byteLimit))
+        while max(size, contents.count) <= ValueBackup.byteLimit {
             try Signals.check()
             guard waitReadable([descriptor], within: .milliseconds(100))[0] else { continue }
             guard let part = readSome(descriptor, limit: 1 << 16) else {

@@ -20,9 +20,14 @@ struct ValueBackup {
     let values: [ValueInfo]
 
     /// The file's contents, with one value on each line.
-    var text: String {
-        let lines: [String] = values.map { "\n  \(Self.entry(for: $0))" }
-        return #"{"version":\#(Self.version),"values":["# + lines.joined(separator: ",") + "\n]}\n"
+    var contents: [UInt8] {
+        var bytes: [UInt8] = Array(#"{"version":\#(Self.version),"values":["#.utf8)
+        for (index, value) in values.enumerated() {
+            bytes += (index == 0 ? "\n  " : ",\n  ").utf8
+            bytes += Self.entry(for: value).encoded
+        }
+        bytes += "\n]}\n".utf8
+        return bytes
     }
 
     /// Returns a value as the file and a request have it.

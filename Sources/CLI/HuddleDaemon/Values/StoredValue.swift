@@ -14,6 +14,17 @@ package struct StoredValue: LargeBody {
 
     package var byteCount: Int { key.utf8.count + (value?.bytes.count ?? 0) + 128 }
 
+    /// The same as its encoding, at a fraction of the cost.
+    package var json: JSON {
+        let info: ValueInfo = ValueInfo(key, value)
+        return .record([
+            "encoding": info.encoding.map(JSON.string),
+            "isEphemeral": info.isEphemeral.map(JSON.bool),
+            "key": .string(info.key), "revision": info.revision.map(JSON.string),
+            "value": info.value.map(JSON.string) ?? JSON.null,
+        ])
+    }
+
     package func encode(to encoder: any Encoder) throws {
         try ValueInfo(key, value).encode(to: encoder)
     }
