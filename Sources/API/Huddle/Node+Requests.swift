@@ -115,13 +115,15 @@ extension Node {
         contents.removeAll()
     }
 
+    static let writeTimeout: Duration = .seconds(20)
+
     /// Changes the room's state, and answers with what the log made of it.
     ///
     /// Waits for at most `timeout`; a write that timed out may still happen.
     func submit(
         _ command: RoomCommand,
         session: SessionKey,
-        within timeout: Duration = .seconds(20),
+        within timeout: Duration = writeTimeout,
         cancellation: Cancellation = .endsWait
     ) async throws(HuddleError) -> Committed {
         switch command {
@@ -143,6 +145,19 @@ extension Node {
         if cancellation == .endsWait, Task.isCancelled { throw abandoned }
         let wasMember: Bool = isMember
         let event: Event? = await perform(within: timeout, cancellation: cancellation, make)
+        return try committed(
+            event,
+            wasMember: wasMember,
+            isCancelled: cancellation == .endsWait && Task.isCancelled
+        )
+    }
+
+    /// Returns the result of a write whose wait has ended with `event`, or without one.
+    func committed(
+        _ event: Event?,
+        wasMember: Bool,
+        isCancelled: Bool
+    ) throws(HuddleError) -> Committed {
         // The end of the membership fails the writes in flight, which the others may have received.
         if let event, !wasMember || !event.isFailureOutsideRoom { return try committed(event) }
         var error: HuddleError =
@@ -150,7 +165,7 @@ extension Node {
                 .stopped
             } else if event != nil {
                 .noRoom
-            } else if cancellation == .endsWait, Task.isCancelled {
+            } else if isCancelled {
                 HuddleError(.cancelled, "the wait was cancelled")
             } else {
                 .unresponsive("the room did not respond in time")

@@ -98,20 +98,6 @@ extension Node {
 
     package func waitForSharedSession() async { await stay.sharedJoin?.value }
 
-    /// Returns the session that every member is in, or `nil` if this node has to join it first.
-    package func joinedSharedSession() async -> Session? {
-        await waitForSharedSession()
-        let key: SessionKey = SessionKey(id: .shared, membership: membership)
-        let process: ProcessID = driver.engine.process
-        guard lifeCycle.phase == .joined, !isStopped, isCurrent(membership),
-            registry[key].participation.owedCommand == nil,
-            driver.engine.room?.participants(of: .shared)?.contains(where: { $0.process == process }
-            )
-                == true
-        else { return nil }
-        return Session(key, node: self)
-    }
-
     @discardableResult
     func joinSession(
         _ key: SessionKey,

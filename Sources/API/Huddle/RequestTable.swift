@@ -6,6 +6,8 @@ import MeshWire
 struct RequestTable {
     enum Waiter {
         case task(CheckedContinuation<Event?, Never>)
+        /// Stands in for a task; it must not call into the node.
+        case completion((Event?) -> Void)
         case send(SendTracker)
         /// Receives each event of a send, or `nil` if the node stops first.
         case handler((MessagingEvent?) -> Void)
@@ -20,7 +22,7 @@ struct RequestTable {
     var counts: (commands: Int, sends: Int) {
         waiters.values.reduce(into: (0, 0)) { counts, waiter in
             switch waiter {
-            case .task: counts.0 += 1
+            case .task, .completion: counts.0 += 1
             case .send(let tracker): counts.1 += tracker.isAwaited ? 1 : 0
             case .handler: counts.1 += 1
             }
@@ -37,6 +39,7 @@ struct RequestTable {
         guard let index = waiters.index(forKey: request) else { return }
         switch (waiters.values[index], event) {
         case (.task(let continuation), _): continuation.resume(returning: event)
+        case (.completion(let completion), _): completion(event)
         case (.send(let tracker), .messaging(let event)):
             guard tracker.handle(event) else { return }
         case (.send(let tracker), _): _ = tracker.handle(nil)

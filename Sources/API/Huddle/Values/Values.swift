@@ -31,11 +31,17 @@ public struct Values: Sendable {
         to value: [UInt8],
         if expected: Expectation = .anything
     ) async throws(ValueError) -> Revision {
-        let command: RoomCommand =
-            expected == .anything
+        try await write(Self.command(setting: key, to: value, if: expected))
+    }
+
+    static func command(
+        setting key: String,
+        to value: [UInt8],
+        if expected: Expectation
+    ) -> RoomCommand {
+        expected == .anything
             ? .put(key: key, value: value)
             : .compareAndSet(key: key, expected: expected.inner, value: value)
-        return try await write(command)
     }
 
     /// Deletes a value if it is as `expected`.

@@ -22,8 +22,9 @@ package actor Client: LoopActor {
     private var queue: RequestQueue<ClientRequest> = RequestQueue()
     /// The tasks of the unanswered requests, in the order of their starts.
     private var tasks: [(number: Int, task: Task<Void, Never>, writesValues: Bool)] = []
+    private var directWrites: DirectWrites = DirectWrites()
     private var lastNumber: Int = 0
-    /// The number of requests that are queued for a task, or have one.
+    /// The number of requests other than those for messages that are queued or running.
     private var unansweredCount: Int = 0
     private var pauses: Set<Pause> = []
     private var drainWaiters: [CheckedContinuation<Void, Never>] = []
@@ -77,6 +78,7 @@ package actor Client: LoopActor {
     package func close(hasHungUp: Bool) {
         isClosed = true
         for entry in tasks { entry.task.cancel() }
+        directWrites.abandon()
         router.assumeIsolated { $0.close(self, hasHungUp: hasHungUp) }
         didDrain()
     }
@@ -145,9 +147,10 @@ package actor Client: LoopActor {
     }
 
     private func start(_ request: Request, tag: RequestTag) {
+        lastNumber += 1
+        if startWithoutTask(request, tag: tag) { return }
         let writes: [Task<Void, Never>] =
             request.followsWrites ? tasks.filter(\.writesValues).map(\.task) : []
-        lastNumber += 1
         queue.acquire(.all)
         if let hold = request.holdUntilAnswered { queue.acquire(hold) }
         // With this preference, calls between the node's actors do not suspend, so every wait is a real one.
@@ -158,6 +161,28 @@ package actor Client: LoopActor {
         tasks.append((lastNumber, task, request.writesValues))
     }
 
+    private func startWithoutTask(_ request: Request, tag: RequestTag) -> Bool {
+        // A write that has a task may not have reached the room yet, and must not be overtaken.
+        guard request.writesValues, !tasks.contains(where: \.writesValues) else { return false }
+        return directWrites.begin(request, number: lastNumber, on: node) { [lastNumber] result in
+            self.assumeIsolated { $0.finishWrite(lastNumber, tag: tag, with: result) }
+        }
+    }
+
+    private func finishWrite(
+        _ number: Int,
+        tag: RequestTag,
+        with result: Result<WrittenValue, ValueError>
+    ) {
+        switch result {
+        case .success(let written): link.send(.response(tag, written))
+        case .failure(let error):
+            link.send(.failure(tag, router.assumeIsolated { $0.failure(describing: error) }))
+        }
+        unansweredCount -= 1
+        directWrites.finish(number)
+    }
+
     private func serve(
         _ request: Request,
         _ tag: RequestTag,
@@ -165,6 +190,9 @@ package actor Client: LoopActor {
         after writes: [Task<Void, Never>]
     ) async {
         endHold(.all)
+        if request.followsWrites, directWrites.precede(number) {
+            await withCheckedContinuation { directWrites.add($0, of: number) }
+        }
         for write in writes { await write.value }
         await router.respond(to: request, tag: tag, of: self)
         tasks.removeAll { $0.number == number }

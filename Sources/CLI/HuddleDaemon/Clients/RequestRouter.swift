@@ -70,14 +70,16 @@ actor RequestRouter: LoopActor {
             let body: ClientOutput.Body? = try await perform(request, client)
             client.link.send(.response(tag, body))
         } catch {
-            var failure: ControlFailure = ControlFailure(describing: error)
-            // A node that stops leaves its room only until its next start.
-            if failure.code == "noRoom", await node.isStopped {
-                failure = await node.departureFailure
-            }
-            client.link.send(.failure(tag, failure))
+            client.link.send(.failure(tag, failure(describing: error)))
         }
         for line in exchange(&history, with: []) { client.link.send(.event(.chat, line)) }
+    }
+
+    func failure(describing error: any Error) -> ControlFailure {
+        let failure: ControlFailure = ControlFailure(describing: error)
+        guard failure.code == "noRoom" else { return failure }
+        // A node that stops leaves its room only until its next start.
+        return node.assumeIsolated { $0.isStopped ? $0.departureFailure : failure }
     }
 
     /// Returns the body of the response, if it has one.

@@ -98,7 +98,7 @@ struct ValueService: Sendable {
             if let name, name != "room" {
                 return try await sessions.join(name, starting: starting).values
             }
-            if let session = await node.joinedSharedSession() { return session.values }
+            await node.waitForSharedSession()
             return try await node.requireRoom().standingSession("room").values
         }
     }

@@ -14,11 +14,16 @@ struct WriteConditions {
         expectations.append(.revision(parsed))
     }
 
+    /// The condition, unless there are several.
+    var single: Values.Expectation? {
+        expectations.count > 1 ? nil : expectations.first ?? .anything
+    }
+
     /// Returns the one condition that the room must check, or throws a conflict.
     ///
     /// Several are checked here; they still hold at the write if the revision has not changed.
     func expectation(for key: String, in values: Values) async throws -> Values.Expectation {
-        guard expectations.count > 1 else { return expectations.first ?? .anything }
+        if let single { return single }
         let current: Value? = try await values.current(key)
         guard let current, expectations == [.value(current.bytes), .revision(current.revision)]
         else {

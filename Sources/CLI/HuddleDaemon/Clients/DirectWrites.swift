@@ -1,0 +1,67 @@
+import Huddle
+
+/// One client's writes that run without a task, and the later requests that wait for them.
+struct DirectWrites {
+    /// The numbers of the unanswered writes, ascending.
+    private var pending: [Int] = []
+    private var waiters: [(number: Int, continuation: CheckedContinuation<Void, Never>)] = []
+
+    /// Begins a request if it is a plain write to the room's values, and returns whether it did.
+    ///
+    /// Anything else is left to a task, and so is a write with a mistake, which that reports.
+    mutating func begin(
+        _ request: Request,
+        number: Int,
+        on node: Node,
+        completion: @escaping @Sendable (Result<WrittenValue, ValueError>) -> Void
+    ) -> Bool {
+        guard
+            case .setValue(
+                let key,
+                let text,
+                let session,
+                let ifAbsent,
+                let old,
+                let revision,
+                let encoding,
+                let isEphemeral
+            ) = request, session ?? "room" == "room", isEphemeral != true,
+            let bytes = try? ValueInfo.bytes(of: text, encoding: encoding),
+            let expected = try? WriteConditions(ifAbsent: ifAbsent, value: old, revision: revision)
+                .single
+        else { return false }
+        let hasBegun: Bool = node.assumeIsolated {
+            $0.beginSharedWrite(of: key, to: bytes, if: expected) { result in
+                completion(result.map { WrittenValue(key: key, revision: $0.description) })
+            }
+        }
+        if hasBegun { pending.append(number) }
+        return hasBegun
+    }
+
+    /// Returns whether a write that came before this request is unanswered.
+    func precede(_ number: Int) -> Bool { pending.first ?? .max < number }
+
+    /// Resumes a request once no write precedes it.
+    mutating func add(_ continuation: CheckedContinuation<Void, Never>, of number: Int) {
+        assert(precede(number))
+        waiters.append((number, continuation))
+    }
+
+    mutating func finish(_ number: Int) {
+        pending.removeAll { $0 == number }
+        resumeWaiters()
+    }
+
+    /// Stops waiting for the writes, which go on.
+    mutating func abandon() {
+        pending = []
+        resumeWaiters()
+    }
+
+    private mutating func resumeWaiters() {
+        let oldest: Int = pending.first ?? .max
+        for waiter in waiters where waiter.number < oldest { waiter.continuation.resume() }
+        waiters.removeAll { $0.number < oldest }
+    }
+}
