@@ -102,14 +102,16 @@ class Etcd:
             f"--listen-peer-urls={urls[index + 3]}",
             f"--initial-advertise-peer-urls={urls[index + 3]}",
             "--initial-cluster=" + ",".join(f"e{n}={urls[n + 3]}" for n in range(3))]
-        self.folder = folder
         self.name = f"e{index}"
+        self.path = folder / f"e{index}:1"
         self.port = ports[index]
         self.process: subprocess.Popen[bytes] | None = None
         self.client: Any = None
 
     def start(self) -> None:
-        self.process = subprocess.Popen(self.command, cwd=self.folder, stderr=subprocess.DEVNULL)
+        # etcd does not start while the socket of a killed member exists.
+        self.path.unlink(missing_ok=True)
+        self.process = subprocess.Popen(self.command, cwd=self.path.parent, stderr=subprocess.DEVNULL)
         backoff = [(f"grpc.{bound}_reconnect_backoff_ms", 100) for bound in ("initial", "max")]
         self.client = importlib.import_module("etcd3").client("127.0.0.1", self.port, grpc_options=backoff)
 
@@ -132,7 +134,7 @@ class Etcd:
         self.ask(lambda: self.client.get_response(key, serializable=True))
 
     def connect(self) -> EtcdClient:
-        return EtcdClient(f"{self.folder}/{self.name}:1")
+        return EtcdClient(str(self.path))
 
     def is_leader(self) -> bool:
         leader = self.ask(self.client.status).leader
