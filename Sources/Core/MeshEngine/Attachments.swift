@@ -124,14 +124,18 @@ package final class Attachments {
         needsPoll = true
     }
 
-    /// Resets the exchange with a peer whose connection came up or went down.
-    func connectionChanged(_ peer: NodeID, isConnected: Bool, now: Instant) {
+    /// Forgets the exchange with a peer whose connection is new or has ended.
+    func reset(_ peer: NodeID, isConnected: Bool, now: Instant) {
         needsPoll = true
         lane.drop(peer)
         exchange.disconnected(peer, now: now)
-        guard isConnected else { return }
-        exchange.connected(peer)
-        announce(to: peer)
+        if isConnected { exchange.connected(peer) }
+    }
+
+    /// Tells a peer which of the contents that it may have are here.
+    func announce(to peer: NodeID) {
+        needsPoll = true
+        exchange.announce(uses.keys.sorted().filter { audience(of: $0).contains(peer) }, to: peer)
     }
 
     func receive(_ bytes: [UInt8], from peer: NodeID, now: Instant) {
@@ -278,9 +282,5 @@ package final class Attachments {
 
     private func announce(_ content: ContentID) {
         for peer in Set(audience(of: content)).sorted() { exchange.announce([content], to: peer) }
-    }
-
-    private func announce(to peer: NodeID) {
-        exchange.announce(uses.keys.sorted().filter { audience(of: $0).contains(peer) }, to: peer)
     }
 }

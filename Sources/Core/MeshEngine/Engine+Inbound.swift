@@ -69,6 +69,9 @@ extension Engine {
                 connected(connection, now: now)
                 // The first company is stored at once: a room that had any is not left unasked.
                 if runtime?.knowsAddresses == false { recordAddresses() }
+            case .rekeyed(let peer):
+                // Version 1.0 forgets what a peer holds whenever it reports a handshake as `connected`.
+                if links[peer]?.supportedLevel == .base { attachments.announce(to: peer) }
             case .disconnected(let peer, let incarnation, let reason):
                 disconnected(peer, incarnation: incarnation, reason: reason, now: now)
             case .migrated(let peer, let path):

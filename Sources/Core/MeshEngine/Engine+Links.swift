@@ -73,7 +73,9 @@ extension Engine {
             at: position
         )
         messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)
-        attachments.connectionChanged(connection.peer, isConnected: true, now: now)
+        // The other end may see a resumed connection as a mere change of keys, and not announce again.
+        if !connection.resumed { attachments.reset(connection.peer, isConnected: true, now: now) }
+        attachments.announce(to: connection.peer)
         contacts.answered(connection.address, nodeID: connection.peer, now: now)
         directory.connected(connection.peer, now: now)
         runtime?.consensus.reachable(peer, now: now)
@@ -103,7 +105,7 @@ extension Engine {
             reason: reason == .closed(.leaving) ? .left : .peerLost,
             endpoint: &endpoint
         )
-        attachments.connectionChanged(peer, isConnected: false, now: now)
+        attachments.reset(peer, isConnected: false, now: now)
         if case .closed(.leaving) = reason { contacts.forget(peer) }
         if case .closed(.replaced) = reason {
             lifecycle.noteReplacement(now: now)

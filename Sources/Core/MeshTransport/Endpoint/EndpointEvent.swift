@@ -137,6 +137,8 @@ package struct PeerMessage: Sendable {
 package enum EndpointEvent: Sendable {
     /// A peer proved itself; from now on the lanes to it are open.
     indirect case connected(PeerConnection)
+    /// A connected peer has finished another handshake. Its own end may report that as `connected`.
+    case rekeyed(NodeID)
     /// A peer is gone; what was sent to it has ended before this event.
     case disconnected(peer: NodeID, incarnation: UInt64, reason: DisconnectReason)
     /// Packets to a connected peer take another path.

@@ -76,7 +76,8 @@ final class PeerTable {
         let isRekey: Bool = !peer.isAway
         if isRekey { context.statistics.rekeys += 1 } else { peer.isAway = false }
         // An owner that dialed an address learns that it leads to a peer that it has.
-        if !isRekey || keys.dial != nil { connect(peer, by: keys) }
+        guard isRekey, keys.dial == nil else { return connect(peer, by: keys) }
+        context.events.append(.rekeyed(keys.peer))
     }
 
     private func connect(_ peer: Peer, by keys: PairKeys) {
