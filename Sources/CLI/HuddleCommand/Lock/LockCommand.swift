@@ -66,11 +66,7 @@ enum LockCommand {
         case .finished?, .interrupted?: break
         case .lost?: throw loss("the command was ended")
         case .lostBeforeStart?: throw loss("the command was not started")
-        case nil:
-            while Descendants.reapAndCheckForSurvivors() {
-                Descendants.send(SIGKILL)
-                usleep(20_000)
-            }
+        case nil: Descendants.killAll()
         }
         // A shell ends its script only if its child has died of the signal. Until the command
         // runs, Ctrl-C ends the supervisor instead.
@@ -94,7 +90,7 @@ enum LockCommand {
         if let grace = invocation.value("--kill-after") { head += ["--kill-after", grace] }
         // A process that ignores SIGCHLD gets no exit status.
         signal(SIGCHLD, SIG_DFL)
-        let child: Int32 = Descendants.start(
+        let child: Int32 = AttachedChild.start(
             (head + ["supervisor", "--"]).map { Array($0.utf8) } + invocation.commandWords,
             variables: ["HUDDLE_LOCK_TOKEN": String(lock.token)]
         )

@@ -40,7 +40,7 @@ struct SupervisedCommand {
         self.grace = grace
         descriptor = wakeup.own
         witness = channel.own
-        id = Descendants.start(words, witness: channel.inherited)
+        id = AttachedChild.start(words, witness: channel.inherited)
         guard id > 0 else {
             let name: String = String(decoding: words[0], as: UTF8.self)
             throw Failure(
@@ -80,10 +80,10 @@ struct SupervisedCommand {
         // A second signal would cut short the cleanup of those that have had one with the command.
         let shared: Int32? =
             exit != nil && stopRequest?.reachedGroup == true ? stopRequest?.signal : nil
-        Descendants.send(SIGTERM) { entry in
+        Descendants().send(SIGTERM) { entry in
             shared.map { $0 != SIGHUP && entry.group == group && !entry.ignores($0) } ?? false
         }
-        Descendants.send(SIGCONT)
+        Descendants().send(SIGCONT)
     }
 
     /// Returns the command's status once no process is left that must end; call it regularly.
@@ -93,7 +93,7 @@ struct SupervisedCommand {
             if child.id == id, exit == nil { didExit(child) }
         }
         guard let killTime, hasChildren() else { return exit?.status }
-        if SystemClock.now() >= killTime { Descendants.send(SIGKILL) }
+        if SystemClock.now() >= killTime { Descendants().send(SIGKILL) }
         return nil
     }
 
