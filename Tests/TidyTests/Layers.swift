@@ -176,6 +176,7 @@ enum Layers {
         "Sources/Core/MeshCrypto/Sodium.swift",
         "Sources/Core/MeshCrypto/AEGISCipher.swift",
         "Sources/System/MeshNet/LinuxCalls.swift",
+        "Sources/System/MeshNet/FrameRing.swift",
         "Sources/System/MeshNet/EventLoop+Executor.swift",
         "Sources/System/MeshStore/FileCalls.swift", "Sources/System/MeshStore/FilePath.swift",
         "Sources/System/MeshStore/FileAttributes.swift",

@@ -24,12 +24,7 @@ package struct CapturedPacket: Sendable {
         now: Instant
     ) {
         (self.bytes, self.peer, self.isOutgoing, time) = (bytes, peer, isOutgoing, now)
-        let copies: [String]? = deliveries?.map {
-            "\($0.flippedBits.isEmpty ? "delivered" : "corrupted") after \(Double($0.delay.wholeNanoseconds / 1000) / 1000) ms"
-        }
-        verdict =
-            copies.map { $0.isEmpty ? drop.rawValue : $0.joined(separator: ", duplicate ") }
-            ?? (isOutgoing ? "sent" : "delivered")
+        verdict = deliveries?.verdict(drop: drop) ?? (isOutgoing ? "sent" : "delivered")
     }
 
     /// Puts the frames in the place of the ciphertext, and the size of the tag in the header's second byte.

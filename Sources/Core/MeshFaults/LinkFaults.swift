@@ -16,10 +16,20 @@ package struct Delivery: Hashable, Sendable {
     }
 
     /// Flips the bits in `bytes` as the link did.
-    package func corrupt(_ bytes: inout [UInt8]) {
-        for bit in flippedBits where bit >> 3 < bytes.count {
-            bytes[bit >> 3] ^= 1 << UInt8(bit & 7)
+    package func corrupt(_ bytes: inout [UInt8], from start: Int = 0) {
+        for bit in flippedBits where start + bit >> 3 < bytes.count {
+            bytes[start + bit >> 3] ^= 1 << UInt8(bit & 7)
         }
+    }
+}
+
+extension [Delivery] {
+    /// What a link did to a datagram with these copies, in the words of a packet capture.
+    package func verdict(drop: DropCause) -> String {
+        guard !isEmpty else { return drop.rawValue }
+        return map {
+            "\($0.flippedBits.isEmpty ? "delivered" : "corrupted") after \(Double($0.delay.wholeNanoseconds / 1000) / 1000) ms"
+        }.joined(separator: ", duplicate ")
     }
 }
 

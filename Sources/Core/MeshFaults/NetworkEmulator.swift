@@ -49,13 +49,18 @@ package struct NetworkEmulator: Sendable {
     /// After a change, call ``update(now:)`` and read ``deadline`` again.
     package var rules: FaultRules
 
+    private let headerBytes: Int
     private var schedule: Schedule<Held> = Schedule()
     private var heldBytes: [FaultDirection: Int] = [:]
     /// The time from which no datagram waits for a bottleneck.
     private var lastQueueExit: Instant = .distantPast
     private var appliedRevision: Int = 0
 
-    package init(_ rules: FaultRules) { self.rules = rules }
+    /// The conditions neither count nor corrupt the first `headerBytes` of each datagram.
+    package init(_ rules: FaultRules, headerBytes: Int = 0) {
+        self.rules = rules
+        self.headerBytes = headerBytes
+    }
 
     /// When ``popDue(now:)`` next has work to do.
     package var deadline: Instant? {
@@ -75,7 +80,7 @@ package struct NetworkEmulator: Sendable {
     ) -> [Delivery]? {
         update(now: now)
         let deliveries: [Delivery]? = rules.judge(
-            byteCount: bytes.byteCount,
+            byteCount: max(bytes.byteCount - headerBytes, 0),
             direction: route.direction,
             address: route.address,
             node: route.node,
@@ -88,7 +93,7 @@ package struct NetworkEmulator: Sendable {
         var kept: [Delivery] = []
         for delivery in deliveries {
             var copy: [UInt8] = bytes.copied
-            delivery.corrupt(&copy)
+            delivery.corrupt(&copy, from: headerBytes)
             let held: Held = Held(
                 datagram: (route, copy),
                 arrival: now,
@@ -147,7 +152,7 @@ package struct NetworkEmulator: Sendable {
         let period: FaultRules.Period? = rules.period(for: route)
         guard period != held.queue.period else { return plan(held, at: due) }
         let delivery: Delivery = rules.requeue(
-            byteCount: bytes.count,
+            byteCount: max(bytes.count - headerBytes, 0),
             on: route,
             from: held.queue.period,
             now: now

@@ -752,8 +752,9 @@ int linux_tcp_listen(linux_address address) {
     socklen_t size = encode_address(address, false, &storage);
     int fd = RETRY(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
     if (fd < 0) return fd;
-    int result = RETRY(bind(fd, &storage.any, size));
-    if (result >= 0) result = RETRY(listen(fd, 1));
+    int result = set_int(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    if (result >= 0) result = RETRY(bind(fd, &storage.any, size));
+    if (result >= 0) result = RETRY(listen(fd, 64));
     if (result >= 0) return fd;
     close(fd);
     return result;

@@ -304,3 +304,16 @@ func share(_ path: String, with group: LocalGroup, mode: UInt32) throws(SystemEr
     try checked("chown", unsafe chown(path, .max, group.id) < 0 ? -errno : 0)
     try checked("chmod", unsafe chmod(path, mode) < 0 ? -errno : 0)
 }
+
+/// Opens a pseudo-terminal that does not alter its output; the caller closes both ends.
+package func openTerminal() throws(SystemError) -> (reading: Int32, writing: Int32) {
+    var slave: Int32 = -1
+    let master: Int32 = try checked("posix_openpt", unsafe linux_open_terminal(&slave))
+    return (master, slave)
+}
+
+func watchOpens(of path: String) -> Int32 { unsafe linux_watch_opens(path) }
+
+func tuneTCP(_ socket: Int32, congestion: String) -> Int32 {
+    unsafe linux_tcp_tune(socket, congestion)
+}

@@ -36,6 +36,21 @@ package struct TCPConnection: ~Copyable, Sendable {
         return count == 0 ? -1 : count
     }
 
+    /// Makes the connection block, send small messages at once and queue little.
+    package func tune(congestion: String) throws(SystemError) {
+        try checked("setsockopt", tuneTCP(socket.number, congestion: congestion))
+    }
+
+    /// Waits for exactly `count` bytes; returns `nil` if the connection ends first.
+    package func receive(exactly count: Int) -> [UInt8]? {
+        var bytes: [UInt8] = []
+        while bytes.count < count {
+            guard readBytes(socket.number, limit: count - bytes.count, appendingTo: &bytes) > 0
+            else { return nil }
+        }
+        return bytes
+    }
+
     /// Waits for connections.
     package struct Listener: ~Copyable, Sendable {
         private let socket: Descriptor
@@ -47,6 +62,11 @@ package struct TCPConnection: ~Copyable, Sendable {
 
         /// The descriptor, to wait for.
         package var descriptor: Int32 { socket.number }
+
+        /// Throws if the kernel has no congestion control of that name, or does not allow it.
+        package func setCongestion(_ name: String) throws(SystemError) {
+            try checked("setsockopt", tuneTCP(socket.number, congestion: name))
+        }
 
         /// The next connection; throws `EAGAIN` if there is none.
         package func accept() throws(SystemError) -> TCPConnection {

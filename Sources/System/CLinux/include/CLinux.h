@@ -109,6 +109,39 @@ int linux_wait(const int *fds, bool *ready, int count, int64_t nanoseconds);
 /// Each is read and written behind a `struct virtio_net_hdr` of 10 bytes.
 int linux_packet_socket(const char *interface);
 
+/// A socket for the frames of all interfaces in a network, with a receive ring that the kernel fills.
+///
+/// Unlike a socket's buffer, the ring is not limited by `rmem_max`.
+typedef struct {
+    int fd;
+    /// The address of the mapping, as a number so that Swift takes the struct for safe.
+    uintptr_t memory;
+    uint32_t next;
+} linux_ring;
+
+/// A frame from the ring: where it came in, and how long ago.
+typedef struct {
+    int32_t interface;
+    int64_t age_nanoseconds;
+} linux_frame;
+
+enum { LINUX_FRAME_BYTES = 1514 };
+
+int linux_ring_open(linux_ring *ring);
+void linux_ring_close(linux_ring ring);
+/// Copies the next frame into LINUX_FRAME_BYTES bytes; returns its length, -EAGAIN or -EMSGSIZE.
+int linux_ring_receive(linux_ring *ring, uint8_t *bytes, linux_frame *frame);
+int linux_ring_send(int fd, int interface, const uint8_t *bytes, int count);
+/// The number of frames that found the ring full since the last call.
+int linux_ring_drops(int fd);
+/// Makes an interface send whole frames with finished checksums, and verify those that it receives.
+int linux_disable_offload(const char *interface);
+
+/// Opens a pseudo-terminal that passes output on unchanged; returns its master, and stores its slave.
+int linux_open_terminal(int *slave);
+/// A non-blocking descriptor that becomes readable once the file at `path` has been opened.
+int linux_watch_opens(const char *path);
+
 /// What the root queue of an interface holds and did.
 typedef struct {
     uint64_t bytes;
@@ -187,6 +220,8 @@ int linux_tcp_listen(linux_address address);
 ///
 /// Connecting and each write wait so many nanoseconds at most.
 int linux_tcp_connect(linux_address address, const char *congestion, int64_t timeout);
+/// Makes a connection block, send small messages at once and queue little, under this congestion control.
+int linux_tcp_tune(int fd, const char *congestion);
 
 // MARK: Multicast, interfaces
 
