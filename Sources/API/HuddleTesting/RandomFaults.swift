@@ -11,6 +11,7 @@ public struct RandomFaults: Sendable {
     public var kinds: [ScheduledFault.Kind]
     /// The number of faults in a schedule.
     public var count: Int
+    package var aim: FaultAim = FaultAim()
 
     /// Creates a description of random faults.
     public init(kinds: [ScheduledFault.Kind] = ScheduledFault.Kind.all, count: Int = 4) {
@@ -57,24 +58,34 @@ public struct RandomFaults: Sendable {
         }
         let kind: ScheduledFault.Kind = kinds[number(in: 0...kinds.count - 1)]
         let length: Int = number(
-            in: min(milliseconds / 10, 1000)...min(milliseconds / share, 10_000)
+            in: aim.lengths ?? min(milliseconds / 10, 1000)...min(milliseconds / share, 10_000)
         )
         let start: Int = number(in: 0...milliseconds - length)
+        let hasShapes: Bool = kind == .partition && aim.shapes != [.split]
+        let shape: FaultAim.Shape =
+            hasShapes ? aim.shapes[number(in: 0...aim.shapes.count - 1)] : .split
         let size: Int =
             switch kind {
-            case .partition: number(in: 1...nodeCount / 2)
+            case .partition where shape == .split: number(in: 1...nodeCount / 2)
             case .powerCut: number(in: 0...1) == 0 ? nodeCount : number(in: 1...nodeCount)
             default: 1
             }
-        var others: [Int] = Array(0..<nodeCount)
-        let nodes: [Int] = (0..<size).map { _ in others.remove(at: number(in: 0...others.count - 1))
+        var others: [Int] = aim.targets ?? Array(0..<nodeCount)
+        // Links follow a schedule that is fixed before anybody knows the leader.
+        if kind == .link { others.removeAll { $0 == FaultAim.leader } }
+        assert(!others.isEmpty, "a link fault has a target besides the leader")
+        var nodes: [Int] = (0..<min(size, others.count)).map { _ in
+            others.remove(at: number(in: 0...others.count - 1))
         }
+        if nodes.count > 1 { nodes.removeAll { $0 == FaultAim.leader } }
         var fault: ScheduledFault = ScheduledFault(
             kind: kind,
             start: .milliseconds(start),
             length: .milliseconds(length),
             nodes: nodes.sorted()
         )
+        fault.shape = shape
+        fault.dropsOutgoing = shape == .oneway && number(in: 0...1) == 0
         if kind == .link, number(in: 0...1) == 0 {
             fault.lossPercent = 10 * number(in: 3...5)
         } else if kind == .link {
@@ -95,10 +106,12 @@ public struct RandomFaults: Sendable {
         let collides: Bool = overlapping.contains {
             ($0.stopsNodes && fault.stopsNodes && $0.nodes.contains(where: fault.nodes.contains))
                 || ($0.kind == .link && fault.kind == .link)
+                || (($0.hitsLeader || fault.hitsLeader) && ($0.stopsNodes || fault.stopsNodes))
         }
         return !collides
             && (overlapping + [fault]).allSatisfy {
-                $0.stopsNodes || meetsTraffic($0, among: faults + [fault], nodeCount: nodeCount)
+                $0.stopsNodes || $0.hitsLeader
+                    || meetsTraffic($0, among: faults + [fault], nodeCount: nodeCount)
             }
     }
 
@@ -124,4 +137,5 @@ public struct RandomFaults: Sendable {
 
 extension ScheduledFault {
     fileprivate var stopsNodes: Bool { kind != .partition && kind != .link }
+    fileprivate var hitsLeader: Bool { nodes == [FaultAim.leader] }
 }

@@ -30,6 +30,9 @@ public struct ScheduledFault: Hashable, Sendable, CustomStringConvertible {
     /// A link fault has either a loss or a one-way delay.
     package var lossPercent: Int?
     package var delay: Duration?
+    package var shape: FaultAim.Shape = .split
+    /// Whether a one-way partition drops what its node sends, and not what it receives.
+    package var dropsOutgoing: Bool = false
 
     /// Creates a fault; `lossPercent` and the one-way `delay` apply only to a link fault.
     public init(
