@@ -8,7 +8,8 @@ cd "$root" || exit 1
 needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
-    chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools systemd)
+    chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools systemd
+    iputils-ping iperf3 redis-server redis-sentinel etcd-server)
 
 # The latest release, whose public API must keep working, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.

@@ -47,11 +47,16 @@ struct LabHuntTests {
             huddle lab run out/smallest.json5 --out again >&2 || echo $?; huddle lab diff out again
             huddle lab run x.json5 --seed \(try #require(finding["seed"] as? Int)) | grep -c -e '^random fault' -e '^FAILED'
             sed -i 's/available/majority/; s/false/true/' x.json5
-            huddle lab hunt x.json5 --seed 1 --runs 5 --out out; ls out
+            huddle lab hunt x.json5 --seed 1 --runs 5 --out out; ls out; grep -c '<testsuite .*seed ' out/junit.xml
             """
         )
         #expect(output.hasPrefix("3\nall metrics are equal\n5\n"), "\(output)")
-        #expect(output.hasSuffix("no failure in 5 runs from seed 1 (simulated)\n"), "\(output)")
+        #expect(
+            output.hasSuffix(
+                "no failure in 5 runs from seed 1 (simulated)\njunit.xml\nresult.json\n5\n"
+            ),
+            "\(output)"
+        )
     }
 
     @Test("programs get their seed, incarnation and folder, and Ctrl-C keeps a finding")
@@ -169,6 +174,12 @@ struct LabHuntTests {
             (#"faults: { kinds: ["partiton"] }"#, "did you mean 'partition'?"),
             ("faults: { kinds: [] }", "at least one kind"),
             ("faults: { count: 33 }", "from 1 to 32"),
+            (#"faults: { for: "1s..7s" }"#, "raise 'duration' or lower 'quiet'"),
+            (#"faults: { for: "2s..1s" }"#, "a range such as"),
+            (#"faults: { targets: ["leder"] }"#, "did you mean 'leader'?"),
+            (#"faults: { targets: "leader", kinds: ["link"] }"#, "cannot follow the leader"),
+            (#"faults: { shapes: ["bridge"] }"#, "three nodes"),
+            (#"faults: { shapes: ["oneway"], kinds: ["kill"] }"#, "needs the kind 'partition'"),
             (#"faults: { quiet: "9s" }"#, "leave time for faults"),
             ("faults: {}", "nothing in this experiment can fail"),
             (#"expect: ["rtt.max < 1s"]"#, "no random faults"),

@@ -87,7 +87,9 @@ struct LabMetricTests {
 
     @Test("no metric lacks a planted failure")
     func coverage() {
-        let expectations = Self.planted.flatMap(\.expectations) + Self.reported.map(\.expectation)
+        let expectations =
+            Self.planted.flatMap(\.expectations) + Self.reported.map(\.expectation)
+            + LabNamespaceTests.tcpExpectations
         for metric in Metric.all {
             #expect(
                 expectations.contains {

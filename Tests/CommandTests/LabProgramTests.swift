@@ -151,10 +151,7 @@ struct LabProgramTests {
             (#"echo '{"metric": "x", "value": 1}' >&2"#, "a sample on standard error"),
             ("sleep 600 & printf unfinished; exit 7", "| unfinished"),
             ("sleep 600 &", "left work running in the background"),
-            (
-                "setsid sh -c 'while echo; do sleep .1; done' & sleep 600",
-                "outside its process group"
-            ),
+            ("setsid sh -c 'sleep 1; exit 6' &", "status 6 of a background process"),
             (
                 #"sh -c 'trap "sleep .2; exit 5" TERM; sleep 600 & wait'; :"#,
                 "status 5 of a background process"

@@ -16,7 +16,8 @@ struct Main {
         // A simulation leaves nothing behind, so a signal may end it where it stands.
         // `lock` has no keys, and its command must inherit the caller's signals and limits.
         if words.first != "sim", words.first != "lock" { Signals.hold() }
-        if words.first != "lock" { ProcessHardening.apply() }
+        // The keys of `lab` end with its run, and its programs must keep their limit on core files.
+        if words.first != "lock", words.first != "lab" { ProcessHardening.apply() }
         let code = await run(words)
         let status: Int32 = code == ExitCode.success ? written() : code
         fflush(nil)

@@ -104,18 +104,6 @@ package struct ChildProcess: Sendable {
         let signal = status & 0x7f
         return signal == 0 ? (status >> 8) & 0xff : 128 + signal
     }
-
-    /// Reaps the ended children of this process that are in the group, and says whether none is left.
-    package func reapGroup() -> (ended: [(id: Int32, status: Int32)], isEmpty: Bool) {
-        var ended: [(id: Int32, status: Int32)] = []
-        while true {
-            var status: Int32 = 0
-            let member: Int32 = unsafe waitpid(-id, &status, WNOHANG)
-            guard member > 0 else { return (ended, member < 0) }
-            let signal: Int32 = status & 0x7f
-            ended.append((member, signal == 0 ? (status >> 8) & 0xff : 128 + signal))
-        }
-    }
 }
 
 private func withCStrings<Result>(

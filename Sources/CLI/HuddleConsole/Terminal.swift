@@ -10,8 +10,8 @@ package enum Terminal {
         isScreen && environment("NO_COLOR") == nil
         && environment("TERM") != "dumb"
 
-    /// Whether stdout is a terminal.
-    package static let isScreen = isatty(1) == 1
+    /// Whether stdout is a terminal, other than the one through which an experiment reads its programs.
+    package static let isScreen = isatty(1) == 1 && environment("HUDDLE_INCARNATION") == nil
 
     /// Whether stdin is a terminal.
     package static let isInteractive = isatty(0) == 1

@@ -36,6 +36,9 @@ package actor ControlServer: LoopActor {
     )
     private var lastConnection: Int = 0
 
+    /// Whether any client has ever connected.
+    package var hasHadClient: Bool { lastConnection > 0 }
+
     /// Listens at `path`.
     package init(
         node: Node,

@@ -1,6 +1,7 @@
 import Foundation
 import Huddle
 import HuddleConsole
+import HuddleLab
 import MeshNet
 import MeshWire
 import Synchronization
@@ -135,29 +136,11 @@ final class RateLink: Sendable {
         in network: NetworkNamespace,
         _ lines: String...
     ) throws(Failure) {
-        let process = Process()
-        let errors = Pipe()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = [
-            "nsenter", "--net=\(network.path)", "sh", "-ec", lines.joined(separator: "\n"),
-        ]
-        process.environment = ["PATH": "/usr/sbin:/usr/bin:/sbin:/bin"]
-        process.standardError = errors
-        do {
-            try process.run()
-        } catch {
-            throw Failure("system", "cannot create the test link: \(error)")
-        }
-        let text = String(
-            decoding: errors.fileHandleForReading.readDataToEndOfFile(),
-            as: UTF8.self
-        )
-        process.waitUntilExit()
-        guard process.terminationStatus == 0 else {
+        let script: String = lines.joined(separator: "\n")
+        if let error = try runScript(script, under: ["nsenter", "--net=\(network.path)"]) {
             throw Failure(
                 "system",
-                "cannot create the test link: "
-                    + "\(text.split(separator: "\n").first ?? "no error output")",
+                "cannot create the test link: \(error)",
                 hint: "this requires ip and tc (iproute2), nsenter, and a kernel with veth and tbf"
             )
         }

@@ -644,8 +644,9 @@ let commandTable: [CommandSpecification] = [
                 + "'run FILE' performs it. 'diff DIR DIR' compares two results. The exit status "
                 + "is 3 if an expectation fails, and 1 if the requested faults did not happen.",
             "'hunt FILE' runs an experiment with new random 'faults' until it fails. It then shrinks the "
-                + "schedule, writes smallest.json5 and a report, and exits with 3. Faults affect only what "
-                + "programs send through their node, not sockets that they open themselves.",
+                + "schedule, writes smallest.json5 and a report, and exits with 3.",
+            "With --backend namespaces, each node is a host of its own, and faults also affect the sockets that "
+                + "programs open themselves. This needs no root, but exits with 77 where user namespaces are forbidden.",
             "If both experiments have 'repeat', 'diff' compares the means over their seeds, and "
                 + "--fail-over applies only to a change whose whole confidence interval exceeds it.",
             "'relay' forwards any program's datagrams from --listen to --to, and the replies back. Both take "
@@ -673,8 +674,8 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--backend",
                 "NAME",
-                "simulated (default), processes or ssh",
-                choices: ["simulated", "processes", "ssh"]
+                "simulated (default), processes, namespaces or ssh",
+                choices: ["simulated", "processes", "namespaces", "ssh"]
             ),
             .value("--hosts", "LIST", "ssh: the hosts that the nodes are assigned to in turn"),
             .value("--remote-huddle", "PATH", "ssh: the program on those hosts (default: huddle)"),
@@ -682,7 +683,12 @@ let commandTable: [CommandSpecification] = [
             .value("--loss", "LIST", "sweep: loss in each direction (default: 0%,5%,20%)"),
             .value("--rtt", "LIST", "sweep: round-trip times (default: 10ms,100ms)"),
             .value("--rate", "LIST", "sweep: link rates (default: 10Mbit/s)"),
-            .value("--duration", "TIME", "sweep: length of each run (default: 15s)"),
+            .value("--duration", "TIME", "sweep: length of each run (default: 15s; with TCP, 20s)"),
+            .value(
+                "--compare",
+                "tcp[:NAME]",
+                "sweep: also measure TCP, with this congestion control"
+            ),
             .value("--fail-over", "PERCENT", "diff: exit with 3 if a metric changes by more"),
             .flag("--strict", "diff: also fail if that is inconclusive, and ignore improvements"),
             .value("--metrics", "LIST", "diff: only these metrics decide, as in fast.loss,bulk"),

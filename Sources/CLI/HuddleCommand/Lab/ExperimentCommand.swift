@@ -5,6 +5,9 @@ import HuddleLab
 
 /// `huddle lab run`: performs an experiment, prints its outcome and writes its results.
 enum ExperimentCommand {
+    static let ownSocketsNote: String =
+        "only Huddle's traffic was impaired; --backend namespaces includes the programs' own sockets"
+
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let experiment: Experiment = try ExperimentFile.read(invocation.operands[1])
         return try await perform(experiment, invocation) {
@@ -53,6 +56,9 @@ enum ExperimentCommand {
             Terminal.print(
                 "\(describe(summary))\n\n\(summary.name.printable): \(summary.verdict) (\(source))\(caveat)"
             )
+            if !experiment.commands.isEmpty, summary.backend != .namespaces {
+                Terminal.print(Style.dim(ownSocketsNote))
+            }
             Terminal.print(Style.dim("replay: \(summary.replay.printable)"))
         }
         try directory?.write(result)
@@ -75,6 +81,9 @@ enum ExperimentCommand {
             try invocation.choice("--backend", BackendKind.init)
             ?? (invocation.has("--hosts") ? .ssh : experiment.backend)
         let hosts: RemoteHosts? = try hosts(invocation, backend: experiment.backend)
+        if let problem = experiment.backendProblem {
+            throw .usage(problem.printable, command: "lab")
+        }
         try checkPrograms(of: experiment, isAllowed: invocation.has("--allow-programs"))
         return hosts
     }
@@ -147,7 +156,7 @@ enum ExperimentCommand {
         }
         var figures: Grid = Grid()
         for key in run.metrics.keys.sorted()
-        where key.hasSuffix(".p50") || key == "bulk.goodput" || key == "fast.loss" {
+        where key.hasSuffix(".p50") || key.hasSuffix(".goodput") || key == "fast.loss" {
             let name: String = key.hasSuffix(".p50") ? String(key.dropLast(4)) : key
             let percentiles: [String] = ["p50", "p95", "p99", "p999", "max"].map {
                 "\($0) \(Metric.text(run.metrics["\(name).\($0)"], of: key))"
@@ -166,7 +175,9 @@ enum ExperimentCommand {
         let links: [String] = run.links.map {
             "\($0.links), \($0.conditions): realized loss \(decimals($0.realizedLossPercent, 2)) %, "
                 + "delay \(decimals($0.realizedDelayMilliseconds, 1)) ms"
+                + ($0.programPackets.map { "; \($0) packets of programs" } ?? "")
         }
+        let tcp: [String] = run.congestionControl.map { ["TCP's congestion control: \($0)"] } ?? []
         let heading: String = run.label.isEmpty ? "" : Style.bold(run.label.printable)
         let verdicts: String = run.expectations.isEmpty ? "no expectations to check" : checks.text
         let output: [String] = run.expectations.compactMap(\.output).flatMap {
@@ -174,7 +185,8 @@ enum ExperimentCommand {
                 ? [] : ["last output of the failed program:"] + $0.map { "  | \($0)".printable }
         }
         let faults: [String] = (run.faults ?? []).map { "random fault: \($0)".printable }
-        let notes: [String] = links + run.problems + (run.warnings ?? []).map { "warning: \($0)" }
+        let notes: [String] =
+            links + tcp + run.problems + (run.warnings ?? []).map { "warning: \($0)" }
         let parts: [[String]] = [
             [heading], faults, [verdicts], output, [figures.text], notes.map(\.printable),
         ]

@@ -20,7 +20,7 @@ enum ExperimentFile {
             { between: ["n1", "n3"], delay: "20ms", loss: "2%" },
           ],
 
-          // Kinds: echo, stream, bulk, state, churn and program.
+          // Kinds: echo, stream, bulk, state, churn, program and server.
           workload: [
             { kind: "echo", from: "n1", to: "*", rate: "20/s", lane: "reliable" },
             { kind: "state", from: "*", rate: "2/s" },

@@ -19,6 +19,10 @@ enum HuntCommand {
             )
         }
         options.hosts = try ExperimentCommand.apply(invocation, to: &experiment)
+        let words: [String] =
+            invocation.operands + invocation.words(except: ["--out", "--json", "--seed"])
+        options.repetition = (["huddle", "lab"] + words + ["--seed", "\(experiment.seed)"])
+            .map(ExperimentCommand.quoted).joined(separator: " ")
         options.time = try invocation.duration("--for")
         options.runs =
             try invocation.number("--runs", in: 1...1_000_000) ?? (options.time == nil ? 100 : nil)
@@ -33,6 +37,9 @@ enum HuntCommand {
         } catch {
             guard hunt.summary.isInterrupted else { throw error }
             code = error.exit
+        }
+        if !invocation.wantsJSON, !experiment.commands.isEmpty, experiment.backend != .namespaces {
+            Terminal.print(Style.dim(ExperimentCommand.ownSocketsNote))
         }
         Terminal.print(invocation.wantsJSON ? RunDirectory.json(hunt.summary) : text(hunt.summary))
         return hunt.summary.finding == nil ? code : ExitCode.expectation
@@ -56,6 +63,16 @@ enum HuntCommand {
             lines.append(
                 "warning: in \(count(summary.lateRuns, "run")), the machine was too busy to keep the requested times"
             )
+        }
+        if let warning = summary.lastWarning {
+            lines.append("warning: in a run that passed, \(warning)".printable)
+        }
+        if let check = summary.failureWithoutFaults {
+            lines.append(
+                "warning: without faults, this always fails: \(check.expectation): \(check.observed)"
+                    .printable
+            )
+            lines += (check.output ?? []).map { "  | \($0)".printable }
         }
         let state: String = summary.isInterrupted ? "interrupted; " : ""
         guard let finding = summary.finding else {

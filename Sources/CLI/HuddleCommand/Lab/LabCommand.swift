@@ -8,7 +8,7 @@ enum LabCommand {
         "--out", "--pcap", "--seed", "--backend", "--hosts", "--remote-huddle", "--ssh-config",
     ]
     private static let forms: [String: (operands: String, options: [String])] = [
-        "sweep": ("", running + ["--loss", "--rtt", "--rate", "--duration"]),
+        "sweep": ("", running + ["--loss", "--rtt", "--rate", "--duration", "--compare"]),
         "new": ("FILE", []),
         "check": ("FILE", []),
         "run": ("FILE", running + ["--allow-programs"]),

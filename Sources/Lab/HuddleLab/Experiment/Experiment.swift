@@ -3,7 +3,9 @@ import Huddle
 import MeshFaults
 
 /// Where the nodes of an experiment run.
-package enum BackendKind: String, CaseIterable, Codable, Sendable { case simulated, processes, ssh }
+package enum BackendKind: String, CaseIterable, Codable, Sendable {
+    case simulated, processes, ssh, namespaces
+}
 
 /// A checked experiment file; times are in seconds.
 package struct Experiment: Sendable {
@@ -50,7 +52,25 @@ package struct Experiment: Sendable {
     package var runCount: Int { cells.count * repeats }
     /// The commands that a run starts.
     package var commands: [String] {
-        programs.map(\.text) + [check?.joined(separator: " ")].compactMap { $0 }
+        (programs.flatMap { [$0.command, $0.probe] } + [check]).compactMap {
+            $0?.joined(separator: " ")
+        }
+    }
+    /// Whether Huddle's own traffic is a subject of the experiment, whatever its programs do.
+    var measuresHuddle: Bool {
+        workloads.contains { $0.lane != .tcp } || programs.isEmpty && workloads.isEmpty
+            || expectations.contains { !["program", "tcp", "rtt"].contains($0.metric.family) }
+    }
+    /// Why the experiment cannot run on its backend, if so.
+    package var backendProblem: String? {
+        guard backend == .namespaces else {
+            return workloads.contains { $0.lane == .tcp }
+                ? "a workload with the lane 'tcp' needs the namespaces backend" : nil
+        }
+        return nodes.invalidHostName.map {
+            "the node name '\($0)' is not a distinct host name, which the namespaces backend needs; "
+                + "use a letter, followed by letters, digits and hyphens"
+        }
     }
     /// Whether the file sets its own seed.
     package var hasSeed: Bool { source["seed"] != nil }
@@ -111,9 +131,15 @@ package struct Experiment: Sendable {
         for item in try fields["workload"]?.list(limit: 32) ?? [] { try readWorkload(item) }
         for item in try fields["expect"]?.list(limit: 100) ?? [] { try readExpectation(item) }
         try readRandomness(fields)
+        if fields["backend"] == nil,
+            programs.contains(where: \.isServer) || workloads.contains(where: { $0.lane == .tcp })
+        {
+            backend = .namespaces
+        }
+        if let problem = backendProblem { throw (fields["backend"] ?? root).error(problem) }
         if let place = fields["check"] {
             check = try place.command()
-            guard !programs.isEmpty else {
+            guard programs.contains(where: { !$0.isServer }) else {
                 throw place.error(
                     "a check reads what programs print, so it needs a 'program' workload"
                 )
@@ -235,7 +261,7 @@ package struct Experiment: Sendable {
         let fields: Fields = try Fields(item, keys: Workload.keys)
         let workload: Workload = try Workload(fields, nodes: nodes, duration: duration)
         guard workload.kind != .churn else { return try timeline.addChurn(workload, fields) }
-        guard workload.kind != .program else {
+        guard workload.kind != .program, workload.kind != .server else {
             return try programs.append(Program(workload, fields))
         }
         guard messageCount(of: workload).isFinite else {
@@ -278,7 +304,7 @@ package struct Experiment: Sendable {
                 at: item
             )
         }
-        let family: String = String(expectation.metric.name.prefix { $0 != "." })
+        let family: String = expectation.metric.family
         if family == "rtt", !workloads.contains(where: { $0.kind == .echo }) {
             var echo: Workload = Workload(.echo, nodeCount: nodeCount, duration: duration)
             echo.lane = .fast
@@ -291,9 +317,11 @@ package struct Experiment: Sendable {
         }
         let measured: [String] =
             workloads.filter { $0.kind != .state }.flatMap {
-                [$0.kind.rawValue, $0.lane.rawValue]
+                [$0.lane == .tcp ? "tcp" : $0.kind.rawValue, $0.lane.rawValue]
             } + programs.map { _ in "program" }
-        if ["bulk", "reliable", "fast", "program"].contains(family), !measured.contains(family) {
+        if ["bulk", "reliable", "fast", "tcp", "program"].contains(family),
+            !measured.contains(family)
+        {
             warn("no workload measures \(expectation.metric.name)", at: item)
         }
     }

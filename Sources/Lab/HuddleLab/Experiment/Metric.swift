@@ -33,25 +33,34 @@ package struct Metric: Sendable {
     static let all: [Metric] =
         [
             "rtt", "reliable.rtt", "fast.rtt", "reliable.latency", "fast.age", "state.latency",
-            "bulk.time", "failover.time", "rejoin.time",
+            "bulk.time", "failover.time", "rejoin.time", "tcp.rtt", "tcp.latency", "tcp.time",
         ].map { Metric(name: $0, kind: .distribution(), unit: .milliseconds) }
         + [
             "reliable.sent", "reliable.delivered", "reliable.missing", "reliable.duplicates",
             "reliable.out_of_order", "fast.sent", "fast.delivered", "fast.dropped",
             "state.writes", "state.acked",
             "state.lost_writes", "state.conflicts", "state.divergent", "room.view_changes",
+            "tcp.sent", "tcp.delivered", "tcp.missing",
         ].map { Metric(name: $0, kind: .counter, unit: .count) } + [
             Metric(name: "fast.loss", kind: .distribution(.mean), unit: .percent),
-            Metric(name: "bulk.goodput", kind: .distribution(.mean), unit: .bitsPerSecond),
-            Metric(name: "bulk.bytes", kind: .counter, unit: .bytes),
-            Metric(name: "bulk.hash_ok", kind: .distribution(.min), unit: .count),
             Metric(name: "room.components", kind: .gauge, unit: .count),
             Metric(name: "room.members", kind: .gauge, unit: .count),
+        ] + transfers
+
+    private static let transfers: [Metric] = ["bulk", "tcp"].flatMap { family in
+        [
+            Metric(name: "\(family).goodput", kind: .distribution(.mean), unit: .bitsPerSecond),
+            Metric(name: "\(family).bytes", kind: .counter, unit: .bytes),
+            Metric(name: "\(family).hash_ok", kind: .distribution(.min), unit: .count),
         ]
+    }
 
     let name: String
     let kind: Kind
     let unit: Unit
+
+    /// The part of the name before its dot.
+    var family: String { String(name.prefix { $0 != "." }) }
 
     /// Returns a built-in metric, or that of a program's samples.
     static func named(_ name: String) -> Metric? {
@@ -73,7 +82,10 @@ package struct Metric: Sendable {
             .samples(["reliable.sent"])
         case ("fast.delivered", _), ("fast.dropped", _), ("fast.rtt", .count), ("fast.age", .count):
             .samples(["fast.sent"])
-        case ("rtt", .count): .samples(["reliable.sent", "fast.sent"])
+        case ("tcp.missing", _): .samples(["tcp.delivered", "tcp.missing"])
+        case ("tcp.delivered", _), ("tcp.rtt", .count), ("tcp.latency", .count):
+            .samples(["tcp.sent"])
+        case ("rtt", .count): .samples(["reliable.sent", "fast.sent", "tcp.sent"])
         case ("state.acked", _): .samples(["state.writes"])
         default: .own
         }
@@ -81,7 +93,7 @@ package struct Metric: Sendable {
 
     func matches(_ sample: Sample) -> Bool {
         sample.metric == name
-            || name == "rtt" && ["reliable.rtt", "fast.rtt"].contains(sample.metric)
+            || name == "rtt" && ["reliable.rtt", "fast.rtt", "tcp.rtt"].contains(sample.metric)
     }
 
     /// Returns zero for the counts that a result omits when they are zero.
@@ -94,7 +106,9 @@ package struct Metric: Sendable {
         let benefits: [String] = [
             "bulk.goodput", "bulk.bytes", "bulk.hash_ok", "reliable.delivered", "fast.delivered",
             "state.acked",
-            "room.members", "reliable.sent", "fast.sent", "state.writes",
+            "room.members", "reliable.sent", "fast.sent", "state.writes", "tcp.goodput",
+            "tcp.bytes",
+            "tcp.hash_ok", "tcp.sent", "tcp.delivered",
         ]
         return key.hasPrefix("program.") ? nil : benefits.contains(key)
     }

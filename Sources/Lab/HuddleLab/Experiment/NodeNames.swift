@@ -18,20 +18,34 @@ struct NodeNames: Sendable {
         groups["*"] = Array(all.indices)
     }
 
+    /// The first name that a resolver would refuse, or take for another host.
+    var invalidHostName: String? {
+        var seen: Set<String> = ["localhost"]
+        return all.first {
+            $0.wholeMatch(of: /[A-Za-z]([A-Za-z0-9-]*[A-Za-z0-9])?/) == nil
+                || !seen.insert($0.lowercased()).inserted
+        }
+    }
+
     /// Returns the nodes that a name, a group, `*` or a list of these selects; `nil` selects all.
     func select(_ selector: JSON5?) throws(FileError) -> [Int] {
         guard let selector else { return Array(all.indices) }
         var selected: Set<Int> = []
         for item in try selector.list(limit: Self.limit) {
-            let name: String = try item.text()
-            if !all.contains(name), let group = groups[name] {
-                selected.formUnion(group)
-            } else {
-                selected.insert(try node(name, at: item, or: groups.keys.sorted()))
-            }
+            selected.formUnion(try select(item.text(), at: item))
         }
         guard !selected.isEmpty else { throw selector.error("this list selects no node") }
         return selected.sorted()
+    }
+
+    /// Returns the nodes that one name, group or `*` selects.
+    func select(
+        _ name: String,
+        at place: JSON5,
+        or alternatives: [String] = []
+    ) throws(FileError) -> [Int] {
+        if !all.contains(name), let group = groups[name] { return group }
+        return [try node(name, at: place, or: groups.keys.sorted() + alternatives)]
     }
 
     /// Returns the node with this name; `alternatives` are the other words that may stand here.
@@ -105,6 +119,12 @@ struct NodePair: Hashable, Codable, Sendable {
     let to: Int
 
     var reversed: NodePair { NodePair(from: to, to: from) }
+
+    /// Both directions between the first half of some nodes and the second.
+    static func between(halvesOf nodes: [Int]) -> [NodePair] {
+        let middle: Int = (nodes.count + 1) / 2
+        return all(from: Array(nodes[..<middle]), to: Array(nodes[middle...]), both: true)
+    }
 
     static func all(from senders: [Int], to receivers: [Int], both: Bool = false) -> [NodePair] {
         senders.flatMap { from in

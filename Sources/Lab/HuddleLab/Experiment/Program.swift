@@ -6,8 +6,12 @@ struct Program: Codable, Sendable {
     let end: Double
     /// The seconds between SIGTERM and SIGKILL.
     let grace: Double
-    /// Whether the run waits until the program prints `{"ready": true}`.
+    /// A server starts before all programs and outlasts them, and its output is not part of the history.
+    let isServer: Bool
+    /// Whether the run waits until the program prints `{"ready": true}`, or the server's probe succeeds.
     let saysReady: Bool
+    /// The command that succeeds once a server is ready.
+    let probe: [String]?
 
     init(_ workload: Workload, _ fields: Fields) throws(FileError) {
         let place: JSON5 = try fields.require("command")
@@ -22,6 +26,17 @@ struct Program: Codable, Sendable {
                 "the grace time must be above zero, and at most 60s"
             )
         }
+        isServer = workload.kind == .server
+        guard !isServer else {
+            try fields.reject(["at", "for"], for: "a server, which runs throughout")
+            probe = try fields["ready"]?.command()
+            saysReady = probe != nil
+            return
+        }
+        if let ready = fields["ready"], case .array = ready.content {
+            throw ready.error(#"expected true or false; only kind: "server" takes a command here"#)
+        }
+        probe = nil
         saysReady = try fields["ready"]?.flag() ?? false
         if saysReady, start > 0 {
             try fields.reject(["at"], for: "a program with 'ready', which starts before the run")
@@ -30,6 +45,19 @@ struct Program: Codable, Sendable {
 
     /// The command on one line, for people.
     var text: String { command.joined(separator: " ") }
+
+    /// Repeats the probe until it succeeds, and logs each new complaint. A try that hangs is given up.
+    var probeLoop: [String] {
+        let script: String = """
+            until said=$(timeout -k 1 3 "$@" 2>&1); do
+                case $? in 126 | 127) printf '%s\\n' "$said"; exit 127 ;; esac
+                [ "$said" = "$last" ] || printf 'not ready: %s\\n' "$said"
+                last=$said
+                sleep 0.1
+            done
+            """
+        return ["sh", "-c", script, "sh"] + (probe ?? [])
+    }
 }
 
 extension JSON5 {

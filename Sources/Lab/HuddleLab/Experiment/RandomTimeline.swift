@@ -1,3 +1,4 @@
+import HuddleConsole
 import HuddleTesting
 import MeshWire
 
@@ -12,7 +13,10 @@ struct RandomTimeline: Sendable {
     private let names: [String]
 
     init(_ object: JSON5, nodes: NodeNames, duration: Double) throws(FileError) {
-        let fields: Fields = try Fields(object, keys: ["kinds", "count", "quiet"])
+        let fields: Fields = try Fields(
+            object,
+            keys: ["kinds", "count", "quiet", "for", "targets", "shapes"]
+        )
         var faults: RandomFaults = RandomFaults()
         if let list = fields["kinds"] {
             faults.kinds = []
@@ -39,8 +43,79 @@ struct RandomTimeline: Sendable {
                 "'duration' must exceed the quiet period by at least 1s, to leave time for faults"
             )
         }
-        (self.faults, names) = (faults, nodes.all)
         window = .milliseconds(Int((duration - quiet) * 1000) - Self.lead)
+        if let place = fields["for"] {
+            faults.aim.lengths = try Self.lengths(place, within: window)
+        }
+        if let place = fields["targets"] {
+            faults.aim.targets = try Self.targets(place, among: nodes)
+        }
+        if faults.aim.targets == [FaultAim.leader], faults.kinds.contains(.link) {
+            if let kinds = fields["kinds"] {
+                throw kinds.error("a link fault cannot follow the leader; add a node to 'targets'")
+            }
+            faults.kinds.removeAll { $0 == .link }
+        }
+        if let place = fields["shapes"] {
+            guard faults.kinds.contains(.partition) else {
+                throw place.error("'shapes' needs the kind 'partition'")
+            }
+            faults.aim.shapes = try Self.shapes(place, nodeCount: nodes.all.count)
+        }
+        self.faults = faults
+        names = nodes.all
+    }
+
+    /// Reads one time or a range of them, as milliseconds.
+    private static func lengths(
+        _ place: JSON5,
+        within window: Duration
+    ) throws(FileError) -> ClosedRange<Int> {
+        if case .array = place.content {
+            throw place.error(#"expected a time or a range, such as "2s..8s""#)
+        }
+        var bounds: [Int] = []
+        for part in try place.text().split(separator: "..", omittingEmptySubsequences: false) {
+            bounds.append(Int((try place.seconds(String(part)) * 1000).rounded()))
+        }
+        guard bounds.count <= 2, let shortest = bounds.first, let longest = bounds.last,
+            10 <= shortest, shortest <= longest
+        else {
+            throw place.error(#"expected a time of at least 10ms, or a range such as "2s..8s""#)
+        }
+        guard longest <= Int(window.milliseconds) else {
+            throw place.error(
+                "only \(significant(window.milliseconds / 1000))s are left for faults; raise 'duration' or lower 'quiet'"
+            )
+        }
+        return shortest...longest
+    }
+
+    private static func targets(_ place: JSON5, among nodes: NodeNames) throws(FileError) -> [Int] {
+        var targets: Set<Int> = []
+        for item in try place.list(limit: NodeNames.limit + 1) {
+            let name: String = try item.text()
+            targets.formUnion(
+                name == "leader"
+                    ? [FaultAim.leader] : try nodes.select(name, at: item, or: ["leader"])
+            )
+        }
+        guard !targets.isEmpty else { throw place.error("this list selects no node") }
+        return targets.sorted()
+    }
+
+    private static func shapes(_ place: JSON5, nodeCount: Int) throws(FileError) -> [FaultAim.Shape]
+    {
+        var shapes: [FaultAim.Shape] = []
+        for item in try place.list(limit: countLimit) {
+            let shape: FaultAim.Shape = try item.choice("shape of random partitions")
+            guard shape != .bridge || nodeCount > 2 else {
+                throw item.error("a bridge needs three nodes")
+            }
+            shapes.append(shape)
+        }
+        guard !shapes.isEmpty else { throw place.error("this list needs at least one shape") }
+        return shapes
     }
 
     /// Returns the timeline entries of a seed.
@@ -50,13 +125,23 @@ struct RandomTimeline: Sendable {
 
     private func entry(_ fault: ScheduledFault) -> JSON5 {
         func time(_ duration: Duration) -> JSON5 { .string("\(Int(duration.milliseconds))ms") }
-        let nodes: [JSON5] = fault.nodes.map { .string(names[$0]) }
+        let targets: [String] = fault.nodes.map { $0 == FaultAim.leader ? "leader" : names[$0] }
+        let nodes: [JSON5] = targets.map(JSON5.string)
         let length: JSON5 = time(fault.length)
         var entry: JSON5 = .object([
             ("at", time(fault.start + .milliseconds(Self.lead))),
             ("fault", .string(fault.kind.description)),
         ])
         switch fault.kind {
+        case .partition where fault.shape != .split || fault.nodes == [FaultAim.leader]:
+            let oneway: String = fault.dropsOutgoing ? "\(targets[0])->*" : "*->\(targets[0])"
+            entry["shape"] =
+                switch fault.shape {
+                case .split, .isolate: .string("isolate:\(targets[0])")
+                case .bridge: .string("bridge:\(targets[0])")
+                case .oneway: .string("oneway:\(oneway)")
+                }
+            entry["for"] = length
         case .partition:
             let others: [JSON5] = names.indices.filter { !fault.nodes.contains($0) }.map {
                 .string(names[$0])

@@ -1,39 +1,6 @@
 import Foundation
 import MeshWire
 
-/// A fault with its interval, in seconds since the start of a run.
-struct Fault: Sendable {
-    enum Kind: String, CaseIterable {
-        case partition, heal, kill, leave, restart, pause, link
-        case powerCut = "power-cut"
-
-        var stopsNode: Bool { self == .kill || self == .leave || self == .powerCut }
-    }
-
-    /// The conditions that a `link` fault puts over those of some directions.
-    struct LinkChange: Sendable {
-        let pairs: Set<NodePair>
-        let members: [(key: String, value: JSON5)]
-    }
-
-    var id: String?
-    let kind: Kind
-    let start: Double
-    /// `nil` if the fault lasts until the end.
-    var end: Double?
-    /// The affected node; `nil` selects the leader at that time.
-    var node: Int?
-    /// The blocked directions of a partition; if there are none, it isolates `node`.
-    var cuts: [NodePair] = []
-    var change: LinkChange?
-
-    /// Returns the directions that a partition blocks, given the node that it selected.
-    func blocked(isolating node: Int, nodeCount: Int) -> [NodePair] {
-        cuts.isEmpty && kind != .link
-            ? NodePair.all(from: [node], to: Array(0..<nodeCount), both: true) : cuts
-    }
-}
-
 /// The faults of an experiment, in order of their start.
 struct Timeline: Sendable {
     static let limit: Int = 1000
@@ -202,14 +169,6 @@ struct Timeline: Sendable {
         nodes: NodeNames
     ) throws(FileError) {
         let all: [Int] = Array(nodes.all.indices)
-        func halves(_ list: [Int]) -> [NodePair] {
-            let middle: Int = (list.count + 1) / 2
-            return NodePair.all(
-                from: Array(list[..<middle]),
-                to: Array(list[middle...]),
-                both: true
-            )
-        }
         let place: JSON5 =
             if let groups = fields["groups"] { groups } else { try fields.require("shape") }
         if fields["groups"] != nil {
@@ -228,7 +187,7 @@ struct Timeline: Sendable {
             let names: [String] = text.drop { $0 != ":" }.dropFirst().components(separatedBy: "->")
                 .map { $0.trimmingCharacters(in: .whitespaces) }
             switch (shape, names.count) {
-            case ("halves", 1): fault.cuts = halves(all)
+            case ("halves", 1): fault.cuts = NodePair.between(halvesOf: all)
             case ("ring", 1):
                 fault.cuts = NodePair.all(from: all, to: all).filter {
                     ![1, all.count - 1].contains(abs($0.from - $0.to))
@@ -238,13 +197,20 @@ struct Timeline: Sendable {
                     fault.node = try nodes.node(names[0], at: place, or: ["leader"])
                 }
                 return
+            case ("bridge", 1) where names[0] == "leader" && all.count > 2:
+                return fault.shape = .bridge
             case ("bridge", 1):
-                let bridge: Int = try nodes.node(names[0], at: place)
-                fault.cuts = halves(all.filter { $0 != bridge })
+                let bridge: Int? =
+                    names[0] == "leader" ? nil : try nodes.node(names[0], at: place, or: ["leader"])
+                fault.cuts = Fault.Shape.bridge.cuts(around: bridge ?? 0, nodeCount: all.count)
+            case ("oneway", 2) where Set(names) == ["leader", "*"]:
+                return fault.shape = names[0] == "leader" ? .outgoing : .incoming
+            case ("oneway", 2) where names.contains("leader"):
+                throw place.error("with the leader, write oneway:leader->* or oneway:*->leader")
             case ("oneway", 2):
                 fault.cuts = try NodePair.all(
-                    from: [nodes.node(names[0], at: place)],
-                    to: [nodes.node(names[1], at: place)]
+                    from: nodes.select(names[0], at: place),
+                    to: nodes.select(names[1], at: place)
                 )
             default:
                 let known: [String] = ["halves", "ring", "isolate", "bridge", "oneway"]

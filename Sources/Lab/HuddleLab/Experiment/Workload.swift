@@ -3,8 +3,10 @@ import MeshWire
 
 /// Traffic that some nodes generate during a run; times are in seconds since its start.
 struct Workload: Codable, Sendable {
-    enum Kind: String, CaseIterable, Codable { case echo, stream, bulk, state, churn, program }
-    enum Lane: String, CaseIterable, Codable { case reliable, fast }
+    enum Kind: String, CaseIterable, Codable {
+        case echo, stream, bulk, state, churn, program, server
+    }
+    enum Lane: String, CaseIterable, Codable { case reliable, fast, tcp }
 
     static let keys: [String] =
         ["kind", "from", "at", "for"]
@@ -12,9 +14,11 @@ struct Workload: Codable, Sendable {
         .reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     static let bulkMessageBytes: Int = 16_000
     private static let specificKeys: KeyValuePairs<Kind, [String]> = [
-        .echo: ["to", "rate", "size", "lane"], .stream: ["to", "rate", "size", "lane"],
-        .bulk: ["to", "bytes"], .state: ["rate", "size", "keys"], .churn: ["every", "down", "by"],
-        .program: ["command", "grace", "ready"],
+        .echo: ["to", "rate", "size", "lane", "congestion"],
+        .stream: ["to", "rate", "size", "lane", "congestion"],
+        .bulk: ["to", "bytes", "lane", "congestion"], .state: ["rate", "size", "keys"],
+        .churn: ["every", "down", "by"], .program: ["command", "grace", "ready"],
+        .server: ["command", "ready"],
     ]
 
     let kind: Kind
@@ -23,6 +27,8 @@ struct Workload: Codable, Sendable {
     var start: Double = 0
     var end: Double
     var lane: Lane = .reliable
+    /// The kernel's name of TCP's congestion control; by default, the system's.
+    var congestion: String?
     /// Messages or writes per second.
     var rate: Double = 10
     var size: Int = 64
@@ -45,7 +51,7 @@ struct Workload: Codable, Sendable {
             Self.keys.dropFirst(4).filter { !own.contains($0) },
             for: "a \(kind) workload"
         )
-        if [.state, .churn, .program].contains(kind) { senders = receivers }
+        if [.state, .churn, .program, .server].contains(kind) { senders = receivers }
         if let from = fields["from"] { senders = try nodes.select(from) }
         if let to = fields["to"] {
             receivers = try nodes.select(to)
@@ -56,7 +62,7 @@ struct Workload: Codable, Sendable {
             guard start < duration else { throw at.error("this is not before the end of the run") }
         }
         if let length = try fields["for"]?.seconds() { end = min(start + length, duration) }
-        lane = try fields["lane"]?.choice("lane") ?? (kind == .stream ? .fast : .reliable)
+        try readLane(fields)
         keyCount = try fields["keys"]?.integer(in: 1...8) ?? keyCount
         try readAmounts(fields)
     }
@@ -73,8 +79,8 @@ struct Workload: Codable, Sendable {
     var timeMetric: String? {
         switch kind {
         case .echo: "\(lane.rawValue).rtt"
-        case .stream: lane == .reliable ? "reliable.latency" : "fast.age"
-        case .bulk, .state, .churn, .program: nil
+        case .stream: lane == .fast ? "fast.age" : "\(lane.rawValue).latency"
+        case .bulk, .state, .churn, .program, .server: nil
         }
     }
 
@@ -82,7 +88,25 @@ struct Workload: Codable, Sendable {
 
     func size(of number: Int) -> Int {
         guard kind == .bulk else { return size }
-        return min((bytes ?? .max) - number * Self.bulkMessageBytes, Self.bulkMessageBytes)
+        let rest: Int = min((bytes ?? .max) - number * Self.bulkMessageBytes, Self.bulkMessageBytes)
+        // A byte stream needs room for the message's number.
+        return lane == .tcp ? max(rest, 4) : rest
+    }
+
+    private mutating func readLane(_ fields: Fields) throws(FileError) {
+        lane = try fields["lane"]?.choice("lane") ?? (kind == .stream ? .fast : .reliable)
+        guard kind != .bulk || lane != .fast else {
+            throw try fields.require("lane").error("a bulk transfer needs the lane reliable or tcp")
+        }
+        guard let place = fields["congestion"] else { return }
+        guard lane == .tcp else { throw place.error(#"'congestion' needs lane: "tcp""#) }
+        let name: String = try place.text().lowercased()
+        guard name.wholeMatch(of: /[a-z][a-z0-9_]{0,14}/) != nil else {
+            throw place.error(
+                #"expected a congestion control of the kernel, such as "cubic" or "bbr""#
+            )
+        }
+        congestion = name
     }
 
     private mutating func readAmounts(_ fields: Fields) throws(FileError) {

@@ -18,10 +18,17 @@ package struct Hunt {
         /// Returns the command that runs an experiment file.
         package let replay: @Sendable (String) -> String
 
+        /// The command that repeats the whole hunt.
+        package var repetition: String = ""
+
         package init(replay: @escaping @Sendable (String) -> String) { self.replay = replay }
     }
 
+    /// The most passed runs whose results are written.
+    private static let resultLimit: Int = 1000
+
     package private(set) var summary: HuntSummary
+    private var results: [RunResult] = []
     private let experiment: Experiment
     private let options: Options
     private let progress: @Sendable (String) -> Void
@@ -58,41 +65,62 @@ package struct Hunt {
     /// Searches and shrinks; whatever it throws, ``summary`` and the folder have what was found until then.
     package mutating func run() async throws(Failure) {
         try options.directory?.prepare()
-        try options.directory?.delete(Finding.fileName)
-        let scratch: RunDirectory = try RunDirectory.temporary()
-        defer { scratch.remove() }
-        var pool: TrialPool = TrialPool(
-            for: experiment,
-            jobs: options.jobs,
-            hosts: options.hosts,
-            scratch: scratch
-        )
+        try options.directory?.deleteData(of: experiment.nodes.all)
+        for name in [Finding.fileName, Finding.firstFolder] { try options.directory?.delete(name) }
         do {
-            guard var finding = try await search(&pool) else { return }
-            while try await shrink(&finding, &pool) {}
-            try await confirm(finding, &pool)
+            try await ScratchFolder.with { scratch throws(Failure) in try await run(in: scratch) }
         } catch {
             summary.isInterrupted = error.code == "stopped"
             throw error
         }
     }
 
-    /// How often a schedule must pass before it counts as harmless; only a simulation repeats exactly.
-    private var tries: Int { experiment.backend == .simulated ? 1 : 3 }
-
-    private func perform(
-        _ trials: [Trial],
-        _ pool: inout TrialPool,
-        status: String
-    ) async throws(Failure) -> [TrialPool.Attempt] {
-        try await pool.perform(trials) { [progress, duration = experiment.duration] time in
-            progress(
-                "\(status); \(trials.count) running, at \(Int(time)) of \(significant(duration)) s"
-            )
-        }
+    private mutating func run(in scratch: RunDirectory) async throws(Failure) {
+        var pool: TrialPool = TrialPool(
+            for: experiment,
+            jobs: options.jobs,
+            hosts: options.hosts,
+            scratch: scratch,
+            progress: progress
+        )
+        let baseline: TrialPool.Attempt = try await runWithoutFaults(&pool)
+        var finding: Finding? = try await search(&pool, baseline: baseline)
+        if finding == nil { finding = try await reconsider(baseline, &pool) }
+        guard let finding else { return try writePass() }
+        var shrinker: Shrinker = Shrinker(finding, of: experiment, pool: pool)
+        defer { summary.finding = shrinker.finding.summary }
+        try await shrinker.run()
     }
 
-    private mutating func search(_ pool: inout TrialPool) async throws(Failure) -> Finding? {
+    /// Shows that the file works at all, and what fails even without faults.
+    private func runWithoutFaults(
+        _ pool: inout TrialPool
+    ) async throws(Failure) -> TrialPool.Attempt {
+        let attempt: TrialPool.Attempt = try await pool.perform(
+            [Trial(experiment, cell: 0, seed: experiment.seed, faults: [])],
+            status: "trying without faults"
+        )[0]
+        guard let check = try attempt.outcome.get().result.expectations.first(where: \.isAtStart)
+        else { return attempt }
+        let subject: String =
+            check.expectation.hasPrefix("the check")
+            ? "the check fails before it has opened the history"
+            : "a program fails at its start"
+        throw Failure(
+            "file",
+            ProgramStartup.message(
+                "\(subject), in a run without faults: \(check.expectation): \(check.observed)",
+                quoting: check.output ?? []
+            ),
+            hint: "correct the command; 'huddle lab run' with --out keeps all its output",
+            exit: ExitCode.usage
+        )
+    }
+
+    private mutating func search(
+        _ pool: inout TrialPool,
+        baseline: TrialPool.Attempt
+    ) async throws(Failure) -> Finding? {
         let deadline: Instant = options.time.map { SystemClock.now() + $0 } ?? .distantFuture
         repeat {
             let first: Int = summary.passedRuns + summary.invalidRuns
@@ -108,21 +136,57 @@ package struct Hunt {
                     )
                 )
             }
-            let attempts: [TrialPool.Attempt] = try await perform(
+            let attempts: [TrialPool.Attempt] = try await pool.perform(
                 trials,
-                &pool,
                 status: "searching: \(summary.passedRuns) passed"
             )
             defer { for attempt in attempts { attempt.folder.remove() } }
             for (number, attempt) in zip(numbers, attempts) {
-                if let check = attempt.failedChecks.first {
-                    return try keep(attempt, check: check, cell: number % experiment.cells.count)
+                // A failure that needs a fault says more than one that does not.
+                if let failure = attempt.failures.first(where: { !baseline.has($0) })
+                    ?? attempt.failures.first
+                {
+                    return try keep(attempt, failure, cell: number % experiment.cells.count)
                 }
                 try count(attempt)
             }
         } while summary.passedRuns < options.runs ?? .max && SystemClock.now() < deadline
         guard summary.passedRuns > 0 else { throw tooManyInvalidRuns }
         return nil
+    }
+
+    /// Decides about a failure that only the run without faults had.
+    ///
+    /// If it always happens, the file demands a fault, such as a failover to measure. Otherwise it is a rare bug.
+    private mutating func reconsider(
+        _ baseline: TrialPool.Attempt,
+        _ pool: inout TrialPool
+    ) async throws(Failure) -> Finding? {
+        guard let failure = baseline.failures.first else { return nil }
+        let attempts: [TrialPool.Attempt] = try await pool.perform(
+            Array(repeating: baseline.trial, count: pool.tries - 1),
+            status: "repeating the run without faults"
+        )
+        guard attempts.allSatisfy({ $0.has(failure) }) else {
+            return try keep(baseline, failure, cell: 0)
+        }
+        summary.failureWithoutFaults = try baseline.outcome.get().result.expectations.first {
+            !$0.passed
+        }
+        return nil
+    }
+
+    private func writePass() throws(Failure) {
+        try options.directory?.write(
+            ExperimentSummary(
+                name: experiment.name,
+                backend: experiment.backend,
+                seed: experiment.seed,
+                verdict: .passed,
+                replay: options.repetition,
+                runs: results
+            )
+        )
     }
 
     private var tooManyInvalidRuns: Failure {
@@ -139,6 +203,8 @@ package struct Hunt {
         case .success(let run) where run.result.verdict == .passed:
             summary.passedRuns += 1
             if !run.isPunctual { summary.lateRuns += 1 }
+            summary.lastWarning = run.caveats.first ?? summary.lastWarning
+            if results.count < Self.resultLimit { results.append(run.result.labeledWithSeed) }
             return
         case .success(let run): summary.lastProblem = run.result.problems.first
         case .failure(let failure) where failure.code == "lab":
@@ -155,128 +221,17 @@ package struct Hunt {
         if summary.invalidRuns >= 10 + summary.passedRuns { throw tooManyInvalidRuns }
     }
 
-    private mutating func keep(
+    private func keep(
         _ attempt: TrialPool.Attempt,
-        check: String,
+        _ failure: FailureSignature,
         cell: Int
     ) throws(Failure) -> Finding {
-        let directory: RunDirectory =
-            options.directory ?? RunDirectory("hunt-\(attempt.trial.seed)")
-        let replay: String = options.replay("\(directory.path)/\(Finding.fileName)")
-        let finding: Finding = try Finding(
+        try Finding(
             attempt,
-            check: check,
+            signature: failure,
             cell: cell,
-            directory: directory,
-            replay: replay
+            directory: options.directory ?? RunDirectory("hunt-\(attempt.trial.seed)"),
+            replay: options.replay
         )
-        summary.finding = HuntSummary.Finding(
-            seed: attempt.trial.seed,
-            originalFaultCount: finding.faults.count,
-            folder: directory.path,
-            replay: replay
-        )
-        note(finding)
-        return finding
-    }
-
-    private mutating func note(_ finding: Finding) {
-        summary.finding?.faults = finding.faults.map(\.compactText)
-        summary.finding?.check = finding.result?.expectations.first {
-            $0.expectation == finding.check && !$0.passed
-        }
-    }
-
-    /// Tries parts of the schedule, the smallest first, and returns whether the check failed on one.
-    private mutating func shrink(
-        _ finding: inout Finding,
-        _ pool: inout TrialPool
-    ) async throws(Failure) -> Bool {
-        var waiting: ArraySlice<Trial> = []
-        for group in Self.parts(of: finding.faults.count) {
-            var trials: [Trial] = []
-            for part in group {
-                trials.append(
-                    try Trial(
-                        experiment,
-                        cell: finding.cell,
-                        seed: finding.trial.seed,
-                        faults: part.map { finding.faults[$0] }
-                    )
-                )
-            }
-            waiting += repeatElement(trials, count: tries).joined()
-        }
-        while !waiting.isEmpty {
-            let status: String =
-                "seed \(finding.trial.seed) fails; shrinking, faults left: \(finding.faults.count)"
-            let attempts: [TrialPool.Attempt] = try await perform(
-                Array(waiting.prefix(pool.width)),
-                &pool,
-                status: status
-            )
-            defer { for attempt in attempts { attempt.folder.remove() } }
-            waiting.removeFirst(attempts.count)
-            for attempt in attempts where attempt.failedChecks.contains(finding.check) {
-                guard try await failsAgain(attempt.trial, check: finding.check, &pool) else {
-                    continue
-                }
-                try finding.adopt(attempt)
-                note(finding)
-                return true
-            }
-        }
-        return false
-    }
-
-    /// Whether a failure repeats; a single one may come from a stall of the machine, and not from the schedule.
-    private func failsAgain(
-        _ trial: Trial,
-        check: String,
-        _ pool: inout TrialPool
-    ) async throws(Failure) -> Bool {
-        guard tries > 1 else { return true }
-        let trials: [Trial] = Array(repeating: trial, count: min(pool.width, tries))
-        for _ in stride(from: 0, to: tries, by: trials.count) {
-            let attempts: [TrialPool.Attempt] = try await perform(
-                trials,
-                &pool,
-                status: "repeating a smaller schedule"
-            )
-            for attempt in attempts { attempt.folder.remove() }
-            if attempts.contains(where: { $0.failedChecks.contains(check) }) { return true }
-        }
-        return false
-    }
-
-    /// Returns lists of indices to try: first none, each alone and the halves, and then all but one.
-    private static func parts(of count: Int) -> [[[Int]]] {
-        let all: [Int] = Array(0..<count)
-        var seen: Set<[Int]> = [all]
-        let coarse: [[Int]] =
-            [[]] + all.map { [$0] } + [Array(all[..<(count / 2)]), Array(all[(count / 2)...])]
-        let fine: [[Int]] = all.map { omitted in all.filter { $0 != omitted } }
-        return [coarse, fine].map { $0.filter { seen.insert($0).inserted } }
-    }
-
-    /// Measures how reliably the smallest schedule fails.
-    private mutating func confirm(_ finding: Finding, _ pool: inout TrialPool) async throws(Failure)
-    {
-        var left: Int = experiment.backend == .simulated ? 1 : 5
-        while left > 0 {
-            let trials: [Trial] = Array(repeating: finding.trial, count: min(left, pool.width))
-            for attempt in try await perform(
-                trials,
-                &pool,
-                status: "replaying the smallest schedule"
-            ) {
-                summary.finding?.replays += 1
-                if attempt.failedChecks.contains(finding.check) {
-                    summary.finding?.failedReplays += 1
-                }
-                attempt.folder.remove()
-            }
-            left -= trials.count
-        }
     }
 }

@@ -26,6 +26,10 @@ package struct HuntSummary: Codable, Sendable {
     package var lastProblem: String?
     /// The passed runs in which the machine did not keep the requested times.
     package var lateRuns: Int = 0
+    /// The last other warning about a run that passed.
+    package var lastWarning: String?
+    /// A check that fails in every run without faults, and in no run with them.
+    package var failureWithoutFaults: Check?
     package var finding: Finding?
     package var isInterrupted: Bool = false
 }

@@ -32,25 +32,37 @@ struct TrialPool {
             self.outcome = outcome
         }
 
-        /// The names of the checks that failed.
-        var failedChecks: [String] {
-            (run?.result.expectations ?? []).filter { !$0.passed }.map(\.expectation)
-        }
+        var failures: [FailureSignature] { run?.failures ?? [] }
+
+        func has(_ failure: FailureSignature) -> Bool { failures.contains(where: failure.matches) }
 
         fileprivate var run: Run? { try? outcome.get() }
     }
 
     /// The number of trials that the next batch should have.
     private(set) var width: Int
+    /// How often a schedule must pass before it counts as harmless; only a simulation repeats exactly.
+    let tries: Int
     private let widthLimit: Int
+    private let duration: Double
+    private let progress: @Sendable (String) -> Void
     private let adapts: Bool
     private let hosts: RemoteHosts?
     private let scratch: RunDirectory
     private var count: Int = 0
 
     /// A fixed number of `jobs` turns the adaptation off; simulations run one at a time in any case.
-    init(for experiment: Experiment, jobs: Int?, hosts: RemoteHosts?, scratch: RunDirectory) {
+    init(
+        for experiment: Experiment,
+        jobs: Int?,
+        hosts: RemoteHosts?,
+        scratch: RunDirectory,
+        progress: @escaping @Sendable (String) -> Void
+    ) {
         let isSimulated: Bool = experiment.backend == .simulated
+        tries = isSimulated ? 1 : 3
+        duration = experiment.duration
+        self.progress = progress
         widthLimit = isSimulated ? 1 : jobs ?? max(Parallel.cores * 9 / experiment.nodeCount, 1)
         width = min(jobs ?? Parallel.cores, widthLimit)
         (adapts, self.hosts, self.scratch) = (jobs == nil, hosts, scratch)
@@ -59,8 +71,13 @@ struct TrialPool {
     /// Returns the attempts in the order of the trials; throws only if it is interrupted.
     mutating func perform(
         _ trials: [Trial],
-        progress: @escaping @Sendable (Double) -> Void
+        status: String
     ) async throws(Failure) -> [Attempt] {
+        let progress: @Sendable (Double) -> Void = { [progress, duration] time in
+            progress(
+                "\(status); \(trials.count) running, at \(Int(time)) of \(significant(duration)) s"
+            )
+        }
         var attempts: [Attempt] = []
         var interruption: Failure?
         await withTaskGroup(of: Attempt.self) { [hosts, scratch, count] group in

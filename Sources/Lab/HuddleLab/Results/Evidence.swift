@@ -111,6 +111,12 @@ package struct Check: Codable, Sendable {
     package let observations: Int?
     /// The last lines of a program that failed.
     package var output: [String]?
+    /// Why it failed, without what differs between runs with the same failure.
+    var cause: String = ""
+    /// Whether a command failed before it had done anything, which points to a mistake in the file.
+    var isAtStart: Bool = false
+
+    private enum CodingKeys: CodingKey { case expectation, passed, observed, observations, output }
 }
 
 extension Check {
@@ -122,6 +128,7 @@ extension Check {
             observations: evidence.observations
         )
         (observed, observations) = (evidence.text, evidence.observations)
+        cause = evidence.values == nil ? "no evidence" : ""
     }
 
     /// The rule for every verdict: something was observed, and every value that is consistent with it

@@ -7,7 +7,7 @@ package enum Verdict: String, Codable, Sendable { case passed, failed, invalid }
 /// The figures and the verdict of one run.
 package struct RunResult: Codable, Sendable {
     /// The cell of the matrix, and the seed if the experiment is repeated.
-    package let parameters: [Parameter]
+    package private(set) var parameters: [Parameter]
     package let seed: UInt64
     package let verdict: Verdict
     package let problems: [String]
@@ -22,6 +22,17 @@ package struct RunResult: Codable, Sendable {
     package let metrics: [String: Double]
     package let links: [LinkResult]
     package let blockedPackets: UInt64
+    /// How many of those came from the programs' own sockets; only the `namespaces` backend sees them.
+    package let blockedProgramPackets: UInt64?
+    /// The congestion control of the TCP workloads.
+    package let congestionControl: String?
+
+    var labeledWithSeed: RunResult {
+        var labeled: RunResult = self
+        labeled.parameters =
+            parameters.filter { $0.key != "seed" } + [Parameter(key: "seed", value: "\(seed)")]
+        return labeled
+    }
 
     package var label: String { parameters.map { "\($0.key) \($0.value)" }.joined(separator: ", ") }
 }
@@ -36,22 +47,33 @@ struct Run: Sendable {
     let lines: [History.Line]
     /// Whether the machines kept the requested times.
     let isPunctual: Bool
+    /// The warnings that are not about that.
+    let caveats: [String]
+    /// What has failed; nothing, if the lab itself has lost packets and may be to blame.
+    let failures: [FailureSignature]
+    /// The end of the time axis, which includes what programs print while they end.
+    let end: Double
+    /// The logs, captures and data in the run's folder.
+    var files: [String] = []
 
     init(_ records: [Record], of trial: Trial, lines: [History.Line] = [], check: Check? = nil) {
         let experiment: Experiment = trial.experiment
         let history: RoomHistory = RoomHistory(records, of: experiment)
-        let programs: ProgramResults = ProgramResults(records, of: experiment)
+        let programs: ProgramResults = ProgramResults(records, of: experiment, history: history)
         let samples: [Sample] =
             (history.samples + programs.samples
             + MessageSamples(records, of: experiment, links: trial.links, history: history).samples
             + WriteSamples(records, of: experiment, history: history).samples)
             .sorted { $0.time < $1.time }
         (self.history, self.samples, schedule, self.lines) = (history, samples, trial.links, lines)
-        let audit: LinkAudit = LinkAudit(records, of: experiment, schedule: trial.links)
+        let traffic: ProgramTraffic = ProgramTraffic(records, of: experiment)
+        let audit: LinkAudit = LinkAudit(
+            records,
+            of: experiment,
+            schedule: trial.links,
+            needsPrograms: traffic.isAllThatCounts
+        )
         let timing: Punctuality = Punctuality(records, of: experiment, links: trial.links)
-        let problems: [String] =
-            audit.problems + history.problems + timing.problems
-            + experiment.timeline.omissions.map(\.message)
         let checks: [Check] =
             programs.checks + (check.map { [$0] } ?? [])
             + experiment.expectations.map { expectation in
@@ -63,19 +85,31 @@ struct Run: Sendable {
                 )
                 return Check(expectation, evidence: evidence)
             }
-        let warnings: [String] = timing.warnings + programs.warnings
+        let failed: [Check] = checks.filter { !$0.passed }
+        let problems: [String] = [
+            traffic.problems, audit.problems, history.problems, timing.problems,
+            experiment.timeline.omissions.map(\.message), failed.isEmpty ? programs.doubts : [],
+        ].flatMap(\.self)
+        caveats = programs.warnings + traffic.warnings + (failed.isEmpty ? [] : programs.doubts)
+        failures =
+            traffic.isOverloaded
+            ? [] : failed.map { FailureSignature($0, names: experiment.nodes.all) }
+        end = max(experiment.duration, lines.last?.time ?? 0)
+        let warnings: [String] = timing.warnings + caveats
         isPunctual = timing.warnings.isEmpty
         result = RunResult(
             parameters: trial.parameters,
             seed: trial.seed,
-            verdict: !problems.isEmpty ? .invalid : checks.allSatisfy(\.passed) ? .passed : .failed,
+            verdict: !problems.isEmpty ? .invalid : failed.isEmpty ? .passed : .failed,
             problems: problems,
             warnings: warnings.isEmpty ? nil : warnings,
             faults: trial.drawnFaults?.map(\.compactText),
             expectations: checks,
             metrics: Self.summarize(samples, from: experiment.warmup),
             links: audit.links,
-            blockedPackets: audit.blocked
+            blockedPackets: audit.blocked,
+            blockedProgramPackets: traffic.blocked,
+            congestionControl: traffic.congestionControl
         )
     }
 
@@ -93,7 +127,7 @@ struct Run: Sendable {
             switch metric.kind {
             case .gauge: figures[metric.name] = groups[metric.name]?.last?.value
             case .counter:
-                let family: String = String(metric.name.prefix { $0 != "." })
+                let family: String = metric.family
                 // The totals of the final state have a sample whenever replicas were read.
                 let isUnread: Bool =
                     family == "state" && own.isEmpty && metric.name != "state.acked"
@@ -130,6 +164,8 @@ package struct ExperimentResult: Sendable {
     package let summary: ExperimentSummary
     let experiment: Experiment
     let runs: [Run]
+    /// What a hunt knows about the run, if it is a finding.
+    let finding: HuntSummary.Finding?
 
     /// Whether the machines kept the requested times in all runs.
     package var isPunctual: Bool { runs.allSatisfy(\.isPunctual) }
@@ -165,7 +201,13 @@ package struct ExperimentResult: Sendable {
         self.init(runs, of: experiment, replay: replay)
     }
 
-    init(_ runs: [Run], of experiment: Experiment, replay: String) {
+    init(
+        _ runs: [Run],
+        of experiment: Experiment,
+        replay: String,
+        finding: HuntSummary.Finding? = nil
+    ) {
+        self.finding = finding
         let verdicts: [Verdict] = runs.map(\.result.verdict)
         (self.experiment, self.runs) = (experiment, runs)
         summary = ExperimentSummary(

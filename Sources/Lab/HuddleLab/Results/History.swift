@@ -8,6 +8,19 @@ struct History: Sendable {
         let time: Double
         let node: Int
         let text: String
+        /// The first of the usual keys that it has, or else all its keys.
+        let category: String
+
+        init(time: Double, node: Int, text: String) {
+            self.time = time
+            self.node = node
+            self.text = text
+            let json: JSON = (try? JSON(parsing: Array(text.utf8))) ?? .null
+            let name: String? = ["type", "event", "op", "metric"].lazy.compactMap { json[$0]?.text }
+                .first
+            let keys: String? = json.members?.prefix(8).map(\.key).joined(separator: ", ")
+            category = String((name ?? keys ?? "list").prefix(40))
+        }
     }
 
     private(set) var lines: [Line] = []
@@ -47,7 +60,7 @@ struct History: Sendable {
             return #""target":\#(names[node])"#
         }
         let pairs: Set<NodePair> =
-            fault.change?.pairs ?? Set(fault.blocked(isolating: node, nodeCount: names.count))
+            fault.change?.pairs ?? Set(fault.blocked(around: node, nodeCount: names.count))
         let links: [String] = pairs.sorted { ($0.from, $0.to) < ($1.from, $1.to) }.map {
             "[\(names[$0.from]),\(names[$0.to])]"
         }

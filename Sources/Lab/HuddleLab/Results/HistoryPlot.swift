@@ -1,4 +1,3 @@
-import Huddle
 import HuddleConsole
 
 /// Draws the faults of a run, and the JSON lines of each node's programs, on one time axis.
@@ -10,57 +9,60 @@ struct HistoryPlot {
     let experiment: Experiment
 
     var html: String {
-        guard !run.lines.isEmpty else { return "" }
-        let faults: [RoomHistory.Interval] = run.history.faults.sorted { $0.key < $1.key }.map(
-            \.value
-        )
+        let faults: [RoomHistory.Interval] = run.history.orderedFaults
+        guard !run.lines.isEmpty || !faults.isEmpty else { return "" }
         let named: ArraySlice<RoomHistory.Interval> = faults.prefix(Self.faultLimit)
-        let end: Double = max(experiment.duration, run.lines.last?.time ?? 0)
-        let x: Plot.Axis = Plot.Axis(linearTo: end, isExact: true, from: Plot.left, to: Plot.right)
+        let x: Plot.Axis = Plot.Axis(
+            linearTo: run.end,
+            isExact: true,
+            from: Plot.left,
+            to: Plot.right
+        )
         let bottom: Double = top(of: named.count + experiment.nodeCount)
         var body: String = Plot.frame(x, label: "Time (s)", bottom: bottom, faults: [])
         for (row, fault) in named.enumerated() {
-            let (left, right): (Double, Double) = (x.position(fault.start), x.position(fault.end))
-            let isLate: Bool = left > Plot.right - 6.5 * Double(fault.label.count)
-            body += Plot.rectangle(
-                "fault",
-                left,
-                top(of: row),
-                max(right - left, 1),
-                bottom - top(of: row),
-                title: fault.label
+            let label: String = String(fault.detail.text.prefix(90))
+            let left: Double = min(
+                x.position(fault.start) + 3,
+                Plot.right - 6.2 * Double(label.count)
             )
-            body += Plot.text(
-                fault.label,
-                isLate ? right - 3 : left + 3,
-                top(of: row) + 12,
-                anchor: isLate ? "end" : "start"
-            )
+            body +=
+                band(fault, row: row, x)
+                + Plot.text(label, left, top(of: row) + 14, anchor: "start")
         }
         var categories: [String] = []
         for (node, name) in experiment.nodes.all.enumerated() {
-            let y: Double = top(of: named.count + node) + 3
-            body += Plot.text(String(name.prefix(9)), Plot.left - 6, y + 11, anchor: "end")
+            let row: Int = named.count + node
+            body += Plot.text(
+                String(name.prefix(9)),
+                Plot.left - 6,
+                top(of: row) + 14,
+                anchor: "end"
+            )
+            for fault in faults where fault.detail.nodes.contains(node) {
+                body += band(fault, row: row, x)
+            }
             // Lines of one category share a mark if they fall on the same two units of the axis.
             var drawn: Set<[Int]> = []
             for line in run.lines where line.node == node {
-                let color: Int = Self.color(of: line.text, among: &categories)
+                let color: Int = Self.color(of: line.category, among: &categories)
                 guard drawn.insert([Int(x.position(line.time) / 2), color]).inserted else {
                     continue
                 }
-                let title: String = "\(decimals(line.time, 3)) s: \(line.text.prefix(120))"
                 body += Plot.rectangle(
                     "bar c\(color)",
                     x.position(line.time) - 1,
-                    y,
+                    top(of: row) + 4,
                     2,
-                    14,
-                    title: title
+                    12,
+                    title: "\(decimals(line.time, 3)) s: \(line.text.prefix(120))"
                 )
             }
         }
         return Plot.figure(
-            "Faults, and each node's history (point at a mark to read its line)",
+            run.lines.isEmpty
+                ? "Faults, and the nodes that they hit"
+                : "Faults, and each node's history (point at a mark to read its line)",
             body,
             height: bottom + 42,
             legend: categories
@@ -69,14 +71,18 @@ struct HistoryPlot {
 
     private func top(of row: Int) -> Double { 26 + Self.rowHeight * Double(row) }
 
-    /// Tells lines apart by the first of the usual keys that they have, or else by their keys.
-    private static func color(of text: String, among categories: inout [String]) -> Int {
-        let json: JSON = (try? JSON(parsing: Array(text.utf8))) ?? .null
-        let name: String? = ["type", "event", "op", "metric"].lazy.compactMap { json[$0]?.text }
-            .first
-        let category: String = String(
-            (name ?? json.members?.map(\.key).joined(separator: ", ") ?? "list").prefix(40)
+    private func band(_ fault: RoomHistory.Interval, row: Int, _ x: Plot.Axis) -> String {
+        Plot.rectangle(
+            "fault hit",
+            x.position(fault.start),
+            top(of: row) + 1,
+            max(x.position(fault.end) - x.position(fault.start), 1),
+            Self.rowHeight - 2,
+            title: fault.detail.text
         )
+    }
+
+    private static func color(of category: String, among categories: inout [String]) -> Int {
         if let index = categories.firstIndex(of: category) { return index }
         if categories.count < Plot.colorCount {
             categories.append(categories.count == Plot.colorCount - 1 ? "other" : category)

@@ -27,10 +27,20 @@ struct LinkAudit {
 
     private let schedule: LinkSchedule
     private let names: [String]
+    private let seesPrograms: Bool
+    /// Whether only the programs' own packets show that a condition had an effect.
+    private let needsPrograms: Bool
     private var phases: [Phase] = []
 
-    init(_ records: [Record], of experiment: Experiment, schedule: LinkSchedule) {
+    init(
+        _ records: [Record],
+        of experiment: Experiment,
+        schedule: LinkSchedule,
+        needsPrograms: Bool
+    ) {
         (self.schedule, names) = (schedule, experiment.nodes.all)
+        self.needsPrograms = needsPrograms
+        seesPrograms = experiment.backend == .namespaces
         var reports: [[[[LinkTotals]]]] = names.map { _ in [] }
         for record in records {
             guard case .links(let totals, let dropped) = record.event else { continue }
@@ -69,7 +79,8 @@ struct LinkAudit {
             ? "\(pairs.count) links"
             : pairs.map { "\(names[$0.from]) → \(names[$0.to])" }.joined(separator: ", ")
         let conditions: LinkConditions = schedule.conditions[text] ?? LinkConditions()
-        let result: LinkResult = LinkResult(label, text, conditions, Self.sum(group))
+        var result: LinkResult = LinkResult(label, text, conditions, Self.sum(group))
+        if seesPrograms { result.programPackets = Self.sum(group).programPackets }
         links.append(result)
         if result.isLossImplausible {
             problems.append(
@@ -77,11 +88,15 @@ struct LinkAudit {
             )
         }
         guard group.contains(where: { $0.start < 0 }) else { return }
+        let totals: LinkTotals = Self.sum(
+            phases.filter { seen.contains($0.pair) && $0.start >= 0 || $0.text == text }
+        )
         if result.packets == 0 {
             problems.append("no packet matched '\(text)' on \(label)")
+        } else if needsPrograms, text != LinkSettings().text, totals.programPackets == 0 {
+            problems.append("no packet of a program matched '\(text)' on \(label)")
         } else if conditions.outage != nil,
-            Self.sum(phases.filter { seen.contains($0.pair) && $0.start >= 0 || $0.text == text })
-                .blocked == 0
+            (needsPrograms ? totals.programsAffected : totals.blocked) == 0
         {
             problems.append("no outage of '\(text)' on \(label) met a packet; shorten 'every'")
         }
@@ -100,12 +115,15 @@ struct LinkAudit {
             change.pairs.contains($0.pair) && (fault.start..<end).contains($0.start)
         }
         let totals: LinkTotals = Self.sum(own)
-        guard totals.packets > 0 else { return "no packet matched \(subject)" }
+        let packet: String = needsPrograms ? "packet of a program" : "packet"
+        guard (needsPrograms ? totals.programPackets : totals.packets) > 0 else {
+            return "no \(packet) matched \(subject)"
+        }
         let isLeftToChance: Bool =
             change.members.allSatisfy { Self.chanceKeys.contains($0.key) }
             && own.contains { schedule.conditions[$0.text]?.hasChanceEffects == true }
-        return isLeftToChance && totals.lost + totals.blocked + totals.altered == 0
-            ? "\(subject) affected no packet" : nil
+        return isLeftToChance && (needsPrograms ? totals.programsAffected : totals.affected) == 0
+            ? "\(subject) affected no \(packet)" : nil
     }
 }
 

@@ -29,6 +29,8 @@ package struct LinkResult: Codable, Sendable {
     package let queueDrops: UInt64
     /// Older results do not have these.
     package let outcomes: Outcomes?
+    /// How many of the packets came from the programs' own sockets; only the `namespaces` backend sees those.
+    package var programPackets: UInt64?
 
     /// Whether the realized loss is five standard deviations from the request.
     var isLossImplausible: Bool {

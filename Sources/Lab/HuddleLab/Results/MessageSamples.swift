@@ -75,7 +75,7 @@ struct MessageSamples {
                     add("fast.loss", hasArrived ? 0 : 100, at: due, pair)
                 }
             }
-            if workload.lane == .reliable { addMissing(besides: delivered, own, workload, pair) }
+            if workload.lane != .fast { addMissing(besides: delivered, own, workload, pair) }
             if workload.kind == .bulk { addBulk(own, workload, pair) }
         }
     }
@@ -128,19 +128,18 @@ struct MessageSamples {
         _ pair: NodePair
     ) {
         // An outage interrupts a stream from its last arrival until the node is back.
-        let interruptions: [(after: Int, until: Double)] = [pair.from, pair.to].flatMap { node in
-            history.outages[node, default: []].map { outage in
-                (arrivals.last { $0.time <= outage.lowerBound }?.number ?? -1, outage.upperBound)
-            }
+        let outages: [ClosedRange<Double>] = history.outages(between: pair)
+        let interruptions: [(after: Int, until: Double)] = outages.map { outage in
+            (arrivals.last { $0.time <= outage.lowerBound }?.number ?? -1, outage.upperBound)
         }
         let slowest: Double = arrivals.map { $0.time - workload.dueTime(of: $0.number) }.max() ?? 0
         for number in 0..<(workload.count ?? 0) where !delivered.contains(number) {
             let due: Double = workload.dueTime(of: number)
             if !interruptions.contains(where: { number > $0.after && due <= $0.until }) {
-                add("reliable.missing", at: due, pair)
+                add("\(workload.lane.rawValue).missing", at: due, pair)
             }
             guard let metric = workload.timeMetric,
-                let wait = history.wait(since: due, of: [pair.from, pair.to], slowest: slowest)
+                let wait = history.wait(since: due, outside: outages, slowest: slowest)
             else { continue }
             samples.append(sample(metric, wait * 1000, at: due, pair).unfinished)
         }
@@ -148,6 +147,7 @@ struct MessageSamples {
 
     /// Divides the transfer into equal intervals of about a second, so that their mean is its goodput.
     private mutating func addBulk(_ arrivals: [Arrival], _ workload: Workload, _ pair: NodePair) {
+        let family: String = workload.lane == .tcp ? "tcp" : "bulk"
         let isPrefix: Bool =
             !arrivals.isEmpty && arrivals.enumerated().allSatisfy { $1.isIntact && $1.number == $0 }
         let isComplete: Bool = arrivals.count == workload.count
@@ -172,15 +172,17 @@ struct MessageSamples {
                 || ![pair.from, pair.to].contains { node in
                     history.outages[node, default: []].contains { $0.contains(middle) }
                 }
-            for (metric, value) in [("bulk.bytes", amount), ("bulk.goodput", amount * 8 / width)] {
+            for (metric, value) in [
+                ("\(family).bytes", amount), ("\(family).goodput", amount * 8 / width),
+            ] {
                 var part: Sample = sample(metric, value, at: middle, pair)
                 part.weight = isObserved ? 1 : 0
                 samples.append(part)
             }
         }
         let isIntact: Bool = isPrefix && (isComplete || workload.count == nil)
-        var time: Sample = sample("bulk.time", length * 1000, at: end, pair)
-        var hash: Sample = sample("bulk.hash_ok", isIntact ? 1 : 0, at: end, pair)
+        var time: Sample = sample("\(family).time", length * 1000, at: end, pair)
+        var hash: Sample = sample("\(family).hash_ok", isIntact ? 1 : 0, at: end, pair)
         (time.since, hash.since) = (workload.start, workload.start)
         if workload.count != nil { samples.append(isComplete ? time : time.unfinished) }
         samples.append(hash)

@@ -28,12 +28,27 @@ enum Pcapng {
             from: record.isOutgoing ? local : peer,
             to: record.isOutgoing ? peer : local
         )
+        return packet(
+            ip: bytes,
+            verdict: record.verdict,
+            isOutgoing: record.isOutgoing,
+            nanosecondsSinceStart: nanosecondsSinceStart
+        )
+    }
+
+    /// The same for a whole IP packet.
+    static func packet(
+        ip bytes: [UInt8],
+        verdict: String,
+        isOutgoing: Bool,
+        nanosecondsSinceStart: Int64
+    ) -> [UInt8] {
         let time: Int = Int(runStart &+ nanosecondsSinceStart / 1000)
         let fields: [UInt8] = [0, time >> 32, time, bytes.count, bytes.count].flatMap {
             little($0, 4)
         }
         let options: [UInt8] =
-            option(1, Array(record.verdict.utf8)) + option(2, little(record.isOutgoing ? 2 : 1, 4))
+            option(1, Array(verdict.utf8)) + option(2, little(isOutgoing ? 2 : 1, 4))
             + option(0, [])
         return block(6, fields + padded(bytes) + options)
     }

@@ -1,3 +1,4 @@
+import Foundation
 import HuddleConsole
 
 /// The self-contained `report.html`, which needs no script and no network.
@@ -18,14 +19,49 @@ struct Report {
             <meta name="viewport" content="width=device-width, initial-scale=1"/>
             <title>\(summary.name.escaped)</title><style>\(Self.style)</style></head><body>
             <h1>\(summary.name.escaped) \(Self.badge(summary.verdict))</h1>
-            <p>\(result.experiment.nodeCount) nodes, \(significant(result.experiment.duration)) s per run. \(source)</p>
-            <pre>\(summary.replay.escaped)</pre>
-            \(result.runs.count > 1 ? StudyReport(result).html : "")\(result.runs.map(section).joined())</body></html>
+            <p>\(result.experiment.nodeCount) nodes, \(significant(result.experiment.duration)) s per run, seed \(summary.seed). \(source)</p>
+            \(hunt)<pre>\(summary.replay.escaped)</pre>
+            \(result.runs.count > 1 ? StudyReport(result).html : "")\(result.runs.indices.map(section).joined())</body></html>
 
             """
     }
 
-    private func section(_ run: Run) -> String {
+    private var hunt: String {
+        guard let finding = result.finding else { return "" }
+        let replays: String =
+            finding.replays == 0
+            ? "This schedule has not been replayed yet."
+            : "This schedule failed in \(finding.failedReplays) of \(finding.replays) replays."
+        return
+            "<p>The hunt has shrunk the random faults from \(finding.originalFaultCount) to \(finding.faults.count). "
+            + "\(replays) The <a href=\"\(Finding.firstFolder)/report.html\">first failure</a> has its own report.</p>\n"
+    }
+
+    private func links(ofRun index: Int) -> String {
+        let folder: String = result.runs.count > 1 ? "run-\(index + 1)" : "."
+        let safe: CharacterSet = CharacterSet.urlPathAllowed.subtracting(
+            CharacterSet(charactersIn: "&'")
+        )
+        let links: [String] = result.runs[index].files.map {
+            "<a href=\"\(folder)/\($0.addingPercentEncoding(withAllowedCharacters: safe) ?? "")\">\($0.escaped)</a>"
+        }
+        return links.isEmpty ? "" : "<p>Files: \(links.joined(separator: ", "))</p>\n"
+    }
+
+    private func section(_ index: Int) -> String {
+        let run: Run = result.runs[index]
+        let lines: HistoryTable = HistoryTable(
+            run: run,
+            names: result.experiment.nodes.all,
+            budget: max(2000 / result.runs.count, 50)
+        )
+        let plots: [String] = [
+            links(ofRun: index), HistoryPlot(run: run, experiment: result.experiment).html,
+            lines.html,
+            RunPlots(run: run, experiment: result.experiment).html,
+            result.runs.count == 1 ? LaneComparison(cells: CellSummary.all(of: result)).html : "",
+            faults(run.result),
+        ]
         let outcome: RunResult = run.result
         let body: String =
             (outcome.problems + (outcome.warnings ?? []).map { "Warning: \($0)" })
@@ -37,11 +73,10 @@ struct Report {
                     [$0.passed ? "✓ passed" : "✕ failed", $0.expectation, $0.observed, $0.support]
                 }
             )
-            + outcome.expectations.compactMap(\.output).map {
+            + outcome.expectations.compactMap(\.output).filter { !$0.isEmpty }.map {
                 "<pre>\($0.map(\.escaped).joined(separator: "\n"))</pre>\n"
             }.joined()
-            + HistoryPlot(run: run, experiment: result.experiment).html
-            + RunPlots(run: run, experiment: result.experiment).html + Self.faults(outcome)
+            + plots.joined()
             + Self.table(
                 "Metrics",
                 ["Metric", "Value"],
@@ -53,10 +88,11 @@ struct Report {
             + "\(Self.badge(outcome.verdict))</summary>\(body)</details>\n"
     }
 
-    private static func faults(_ run: RunResult) -> String {
+    private func faults(_ run: RunResult) -> String {
         let rows: [[String]] = run.links.map {
             [
-                "\($0.links): \($0.conditions)", "\($0.packets)",
+                "\($0.links): \($0.conditions)",
+                "\($0.packets)" + ($0.programPackets.map { " (\($0))" } ?? ""),
                 "\(decimals($0.requestedLossPercent, 2)) ± \(decimals($0.lossIntervalPercent, 2)) %",
                 "\(decimals($0.realizedLossPercent, 2)) %",
                 "\(decimals($0.requestedDelayMilliseconds, 1)) ms",
@@ -68,9 +104,16 @@ struct Report {
             "Links", "Packets", "Requested loss", "Realized loss", "Requested delay",
             "Realized delay", "Queue drops", "Blocked",
         ]
-        return table("Requested and realized faults", heading, rows)
+        let scope: String =
+            run.blockedProgramPackets.map {
+                ", \($0) of them from programs. The number in parentheses counts the programs' own packets."
+            }
+            ?? (result.experiment.programs.isEmpty
+                ? "."
+                : ". Only Huddle's packets cross these links, and not those of a program's own sockets.")
+        return Self.table("Requested and realized faults", heading, rows)
             + "<p class=\"legend\">± is the 95 % interval. Realized delay is measured, and includes queueing. "
-            + "Partitions blocked \(run.blockedPackets) packets.</p>\n"
+            + "Partitions blocked \(run.blockedPackets) packets\(scope)</p>\n"
     }
 
     static func table(_ title: String, _ heading: [String], _ rows: [[String]]) -> String {
@@ -102,6 +145,10 @@ struct Report {
         summary{cursor:pointer;padding:.3em 0}.legend{font-size:.85em;margin:0}
         .legend span{display:inline-block;margin-right:1em}
         .grid{stroke:var(--rule)}.fault{fill:#e8590c;opacity:.16}.bar{fill:var(--c)}
+        .hit{opacity:.3}.history{max-height:24em;overflow:auto;border:1px solid var(--rule)}
+        .history table{margin:0;width:100%;font:12.5px/1.3 ui-monospace,monospace}
+        .history td{vertical-align:top}.history td:last-child{width:100%;overflow-wrap:anywhere}
+        .history th{white-space:nowrap}.edge{background:rgba(232,89,12,.2);font-weight:600}
         .area{fill:var(--c);opacity:.18}
         .line{fill:none;stroke:var(--c);stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
         .d1{stroke-dasharray:7 5}.d2{stroke-dasharray:.1 5}.d3{stroke-dasharray:12 5 .1 5}

@@ -30,7 +30,7 @@ struct RoomGauges: Sendable {
     mutating func begin(_ fault: Fault, index: Int, node: Int, nodeCount: Int) {
         switch fault.kind {
         case .partition, .link:
-            cuts[index] = Set(fault.blocked(isolating: node, nodeCount: nodeCount))
+            cuts[index] = Set(fault.blocked(around: node, nodeCount: nodeCount))
         case .pause: pauses[index] = node
         case .kill, .leave, .powerCut:
             running.remove(node)

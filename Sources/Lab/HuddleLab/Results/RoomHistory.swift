@@ -16,6 +16,9 @@ struct RoomHistory: Sendable {
         let label: String
         /// The directions in which the fault stops traffic.
         let links: Set<NodePair>
+        let detail: FaultText
+        /// The node whose process it ends.
+        let stoppedNode: Int?
     }
 
     /// The time from a leader's end until one of its followers has a new usable view.
@@ -49,6 +52,10 @@ struct RoomHistory: Sendable {
     private var restarts: [Int: Double] = [:]
     private var failovers: [Failover] = []
     private var effectivePartitions: Set<Int> = []
+    /// When each node that runs was last restarted.
+    private var lastRestarts: [Int: Double] = [:]
+    /// The usable views that each node has installed.
+    private var installed: [Int: [(time: Double, epoch: String)]] = [:]
 
     init(_ records: [Record], of experiment: Experiment) {
         self.experiment = experiment
@@ -104,13 +111,40 @@ struct RoomHistory: Sendable {
         }
     }
 
-    /// Returns how long something that was due and never finished had waited while its nodes ran.
+    var orderedFaults: [Interval] { faults.sorted { $0.key < $1.key }.map(\.value) }
+
+    /// When a node was last restarted; `nil` if it never was, or is down at the end.
+    func lastRestart(of node: Int) -> Double? { lastRestarts[node] }
+
+    /// The times in which one of two nodes was down, as far as the other could know.
+    ///
+    /// If a fault kept the news of a restart from the other, it still addressed the old process until both
+    /// were in one view.
+    func outages(between pair: NodePair) -> [ClosedRange<Double>] {
+        [pair, pair.reversed].flatMap { ends in
+            outages[ends.from, default: []].map { outage in
+                let back: Double = outage.upperBound
+                let covering: [Interval] = faults.values.filter {
+                    $0.start <= back && back < $0.end
+                }
+                guard let healed = covering.map(\.end).max() else { return outage }
+                let epochs: Set<String> = Set(
+                    installed[ends.from, default: []].filter { $0.time > outage.lowerBound }.map(
+                        \.epoch
+                    )
+                )
+                let met: Double? = installed[ends.to]?.first { epochs.contains($0.epoch) }?.time
+                return outage.lowerBound...max(back, met ?? healed)
+            }
+        }
+    }
+
+    /// Returns how long something that was due and never finished had waited outside these outages.
     ///
     /// Returns `nil` if a node was down, or stopped within a second more than the `slowest` success took.
-    func wait(since due: Double, of nodes: [Int], slowest: Double) -> Double? {
-        let stops: [Double] = nodes.compactMap { node in
-            outages[node]?.first { $0.upperBound >= due }?.lowerBound
-        }
+    func wait(since due: Double, outside outages: [ClosedRange<Double>], slowest: Double) -> Double?
+    {
+        let stops: [Double] = outages.filter { $0.upperBound >= due }.map(\.lowerBound)
         guard let stop = stops.min() else { return max(end - due, 0) }
         return stop - due > slowest + 1 ? stop - due : nil
     }
@@ -145,6 +179,7 @@ struct RoomHistory: Sendable {
         let name: String = view.leader.map { experiment.nodes.all[$0] } ?? "none"
         let leader: Int? = view.isUsable ? view.leader : nil
         let size: Int = view.members.count
+        if view.isUsable { installed[record.node, default: []].append((record.time, view.epoch)) }
         let earlierSize: Int? = viewSizes.updateValue(size, forKey: record.node)
         if leaders[record.node].last?.leader != leader || earlierSize != size {
             note(
@@ -170,12 +205,15 @@ struct RoomHistory: Sendable {
         let subject: String =
             fault.cuts.isEmpty && fault.kind != .link ? " \(experiment.nodes.all[record.node])" : ""
         let verb: String =
-            fault.kind == .partition && fault.cuts.isEmpty ? "isolate" : fault.kind.rawValue
+            fault.kind == .partition && fault.cuts.isEmpty && fault.shape == .isolate
+            ? "isolate" : fault.kind.rawValue
         faults[index] = Interval(
             start: record.time,
             end: experiment.duration,
             label: verb + subject,
-            links: Set(fault.blocked(isolating: record.node, nodeCount: experiment.nodeCount))
+            links: Set(fault.blocked(around: record.node, nodeCount: experiment.nodeCount)),
+            detail: FaultText(fault, node: record.node, names: experiment.nodes.all),
+            stoppedNode: fault.kind.stopsNode ? record.node : nil
         )
         note("fault-start", verb + subject, record)
         let followers: Set<Int> = gauges.followers(of: record.node)
@@ -191,6 +229,7 @@ struct RoomHistory: Sendable {
             samples.append(sample.unfinished)
         }
         viewSizes[record.node] = nil
+        lastRestarts[record.node] = nil
         outages[record.node, default: []].append(record.time...Double.infinity)
         leaders[record.node].append((record.time, nil))
         if !gauges.hasRunningNode { observedUntil = fault.start }
@@ -203,6 +242,7 @@ struct RoomHistory: Sendable {
         gauges.end(fault, index: index, node: record.node)
         guard fault.kind.stopsNode else { return }
         restarts[record.node] = record.time
+        lastRestarts[record.node] = record.time
         observedUntil = experiment.duration
     }
 }

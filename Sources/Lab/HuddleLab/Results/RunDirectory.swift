@@ -8,12 +8,6 @@ package struct RunDirectory: Sendable {
 
     package init(_ path: String) { self.path = path }
 
-    /// Creates a folder that only this user can read.
-    static func temporary() throws(Failure) -> RunDirectory {
-        let parent: String? = environment("TMPDIR").flatMap { $0.hasPrefix("/") ? $0 : nil }
-        return RunDirectory(try makeTemporaryDirectory(in: parent ?? "/tmp", prefix: "huddle-run-"))
-    }
-
     /// Creates the folder and deletes earlier results, so that a run that breaks off leaves no verdict.
     package func prepare() throws(Failure) {
         try create()
@@ -35,6 +29,25 @@ package struct RunDirectory: Sendable {
         }
     }
 
+    /// Deletes the programs' data that an earlier run has left.
+    func deleteData(of names: [String]) throws(Failure) {
+        for name in names { try delete(RunFiles.fileName(of: name, "data")) }
+    }
+
+    func copyContents(of other: RunDirectory) throws(Failure) {
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: other.path)) ?? [] {
+            try delete(name)
+            do {
+                try FileManager.default.copyItem(
+                    atPath: "\(other.path)/\(name)",
+                    toPath: "\(path)/\(name)"
+                )
+            } catch {
+                throw Failure("file", "cannot write \(path)/\(name): \(error.localizedDescription)")
+            }
+        }
+    }
+
     /// Deletes a temporary folder with its contents.
     func remove() { try? FileManager.default.removeItem(atPath: path) }
 
@@ -52,9 +65,13 @@ package struct RunDirectory: Sendable {
         try write(CSV.samples(result), to: "samples.csv")
         if result.runs.count > 1 { try write(CSV.summary(result), to: "summary.csv") }
         try write(Self.events(result), to: "events.ndjson")
-        try write(Self.junit(result.summary), to: "junit.xml")
         try write(Report(result).html, to: "report.html")
-        try write(Self.json(result.summary, isPretty: true) + "\n", to: "result.json")
+        try write(result.summary)
+    }
+
+    func write(_ summary: ExperimentSummary) throws(Failure) {
+        try write(Self.junit(summary), to: "junit.xml")
+        try write(Self.json(summary, isPretty: true) + "\n", to: "result.json")
     }
 
     package func write(_ text: String, to name: String) throws(Failure) {

@@ -4,7 +4,7 @@ import HuddleConsole
 import MeshWire
 import Synchronization
 
-/// Writes each node's program output and packet capture while a run goes on.
+/// Writes each node's program output, packet capture and data.
 final class RunFiles: Sendable {
     private struct File {
         let handle: FileHandle?
@@ -17,7 +17,9 @@ final class RunFiles: Sendable {
         /// Each node's address, and the start of the run on its clock.
         var nodes: [(address: SocketAddress, origin: Int64)]?
         /// The packets from before that start was known.
-        var early: [(node: Int, packet: PacketRecord)] = []
+        var early: [Record] = []
+        /// The bytes of data that each node has sent.
+        var dataBytes: [Int: Int] = [:]
         var failure: Failure?
         var isClosed: Bool = false
     }
@@ -42,7 +44,8 @@ final class RunFiles: Sendable {
             state.withLock {
                 append(Array(data), to: path(record.node, "log"), limit: Self.logLimit, &$0)
             }
-        case .packet(let packet): state.withLock { capture(packet, on: record.node, &$0) }
+        case .packet, .frame: state.withLock { capture(record, &$0) }
+        case .file(let block): state.withLock { store(block, of: record.node, &$0) }
         default: break
         }
     }
@@ -60,36 +63,89 @@ final class RunFiles: Sendable {
                     &state
                 )
             }
-            for (node, packet) in exchange(&state.early, with: []) {
-                capture(packet, on: node, &state)
-            }
+            for record in exchange(&state.early, with: []) { capture(record, &state) }
         }
     }
 
-    /// Ends the files, and throws if one could not be written.
-    func close() throws(Failure) {
-        let failure: Failure? = state.withLock {
-            ($0.files, $0.isClosed) = ([:], true)
-            return $0.failure
+    /// Ends the files and returns their names; throws if one could not be written.
+    func close() throws(Failure) -> [String] {
+        let last: State = state.withLock { exchange(&$0, with: State(isClosed: true)) }
+        if let failure = last.failure { throw failure }
+        let own: [String] = names.flatMap { name in
+            ["log", "pcapng", "data"].map { Self.fileName(of: name, $0) }
+                .filter { $0.hasSuffix(".data") || last.files["\(folder)/\($0)"] != nil }
         }
-        if let failure { throw failure }
-    }
-
-    private func capture(_ packet: PacketRecord, on node: Int, _ state: inout State) {
-        guard let (address, origin) = state.nodes?[node] else {
-            return state.early.append((node, packet))
+        return (own + ["history.ndjson", "check.txt"]).filter {
+            FileManager.default.fileExists(atPath: "\(folder)/\($0)")
         }
-        let block: [UInt8] = Pcapng.packet(
-            packet,
-            local: address,
-            nanosecondsSinceStart: packet.nanoseconds &- origin
-        )
-        append(block, to: path(node, "pcapng"), limit: Self.captureLimit, &state)
     }
 
     /// A node's name may contain slashes.
+    static func fileName(of node: String, _ suffix: String) -> String {
+        "\(node.replacing("%", with: "%25").replacing("/", with: "%2F")).\(suffix)"
+    }
+
+    private func capture(_ record: Record, _ state: inout State) {
+        guard let nodes = state.nodes else {
+            // Servers may talk for a minute before the run begins.
+            if state.early.count < 100_000 { state.early.append(record) }
+            return
+        }
+        var blocks: [(node: Int, bytes: [UInt8])] = []
+        if case .packet(let packet) = record.event {
+            let (address, origin) = nodes[record.node]
+            let time: Int64 = packet.nanoseconds &- origin
+            blocks = [
+                (record.node, Pcapng.packet(packet, local: address, nanosecondsSinceStart: time))
+            ]
+        } else if case .frame(let frame) = record.event {
+            for node in [record.node] + (frame.isFromHuddle ? [] : [frame.sender]) {
+                let block: [UInt8] = Pcapng.packet(
+                    ip: Array(frame.bytes),
+                    verdict: node == record.node ? frame.verdict : "sent",
+                    isOutgoing: node != record.node,
+                    nanosecondsSinceStart: frame.nanoseconds &- nodes[node].origin
+                )
+                blocks.append((node, block))
+            }
+        }
+        for (node, bytes) in blocks {
+            append(bytes, to: path(node, "pcapng"), limit: Self.captureLimit, &state)
+        }
+    }
+
+    /// The block may come from another machine, which must not choose where or how much this one writes.
+    private func store(_ block: FileBlock, of node: Int, _ state: inout State) {
+        let earlier: Int = state.dataBytes[node] ?? 0
+        guard earlier <= FolderKeeper.dataLimit, block.offset < 1 << 40,
+            !block.path.utf8.contains(0),
+            !block.path.utf8.split(separator: 0x2f).contains(where: { $0.elementsEqual("..".utf8) })
+        else { return }
+        state.dataBytes[node] = earlier + block.bytes.count
+        if earlier + block.bytes.count > FolderKeeper.dataLimit {
+            Terminal.log(
+                "huddle: warning: the programs on \(names[node]) have more than \(FolderKeeper.dataLimit >> 20) MiB of data; the rest is not kept"
+            )
+        }
+        let file: URL = URL(filePath: "\(path(node, "data"))/\(block.path)")
+        do {
+            try FileManager.default.createDirectory(
+                at: file.deletingLastPathComponent(),
+                withIntermediateDirectories: true
+            )
+            if !FileManager.default.fileExists(atPath: file.path) { try Data().write(to: file) }
+            let handle: FileHandle = try FileHandle(forWritingTo: file)
+            try handle.truncate(atOffset: block.offset)
+            try handle.write(contentsOf: block.bytes)
+        } catch {
+            Terminal.log(
+                "huddle: warning: cannot keep \(file.path): \(error.localizedDescription)".printable
+            )
+        }
+    }
+
     private func path(_ node: Int, _ suffix: String) -> String {
-        "\(folder)/\(names[node].replacing("%", with: "%25").replacing("/", with: "%2F")).\(suffix)"
+        "\(folder)/\(Self.fileName(of: names[node], suffix))"
     }
 
     private func append(_ bytes: [UInt8], to path: String, limit: Int, _ state: inout State) {

@@ -3,7 +3,7 @@ struct RunPlots {
     static let latencies: KeyValuePairs<String, String> = [
         "reliable.rtt": "Reliable round trip", "fast.rtt": "Fast round trip",
         "reliable.latency": "Reliable one way", "fast.age": "Fast one way",
-        "state.latency": "Write",
+        "state.latency": "Write", "tcp.rtt": "TCP round trip", "tcp.latency": "TCP one way",
     ]
 
     let run: Run
@@ -22,7 +22,8 @@ struct RunPlots {
             ($0.value, worstLatency(of: $0.key))
         }
         return cumulative.html + overTime("Latency over time", "Maximum per interval (ms)", latency)
-            + goodput + programs + leaders
+            + goodput(of: "bulk.goodput", title: "Goodput")
+            + goodput(of: "tcp.goodput", title: "TCP goodput") + programs + leaders
     }
 
     /// Returns about 100 points of the cumulative distribution.
@@ -37,9 +38,7 @@ struct RunPlots {
         }
     }
 
-    private var faults: [RoomHistory.Interval] {
-        run.history.faults.sorted { $0.key < $1.key }.map(\.value)
-    }
+    private var faults: [RoomHistory.Interval] { run.history.orderedFaults }
 
     private func overTime(
         _ title: String,
@@ -53,7 +52,7 @@ struct RunPlots {
             title: title,
             yLabel: label,
             series: present,
-            duration: experiment.duration,
+            duration: run.end,
             faults: faults
         ).html
     }
@@ -82,10 +81,10 @@ struct RunPlots {
         return intervals(run.samples.filter { $0.metric == metric }, atLeast: 1 / slowest, .max)
     }
 
-    private var goodput: String {
+    private func goodput(of metric: String, title: String) -> String {
         let names: [String] = experiment.nodes.all
         let streams: [(key: NodePair, value: [Sample])] = Array(
-            Dictionary(grouping: run.samples.filter { $0.metric == "bulk.goodput" }) {
+            Dictionary(grouping: run.samples.filter { $0.metric == metric }) {
                 NodePair(from: $0.from ?? 0, to: $0.to ?? 0)
             }
             .sorted { ($0.key.from, $0.key.to) < ($1.key.from, $1.key.to) }.prefix(Plot.colorCount)
@@ -98,11 +97,11 @@ struct RunPlots {
         }
         let areas: [[Plot.Point]] = streams.map { capacity(of: $0.key) }
         return Plot(
-            title: "Goodput over time"
+            title: "\(title) over time"
                 + (areas.allSatisfy(\.isEmpty) ? "" : " (shaded: link capacity)"),
             yLabel: "Goodput (Mbit/s)",
             series: series,
-            duration: experiment.duration,
+            duration: run.end,
             faults: faults,
             areas: areas
         ).html
@@ -147,7 +146,7 @@ struct RunPlots {
     private var leaders: String {
         let names: [String] = experiment.nodes.all
         let x: Plot.Axis = Plot.Axis(
-            linearTo: experiment.duration,
+            linearTo: run.end,
             isExact: true,
             from: Plot.left,
             to: Plot.right
@@ -178,7 +177,7 @@ struct RunPlots {
             }
         }
         return Plot.figure(
-            "Leader of each node (blank: down or unable to write)",
+            "Huddle's leader on each node (blank: down or unable to write)",
             body,
             height: bottom + 42,
             legend: seen.map { names[$0] }

@@ -4,7 +4,7 @@ import HuddleConsole
 struct StudyReport {
     private static let heatMaps: [String] =
         RunPlots.latencies.flatMap { ["\($0.key).p99", "\($0.key).p999"] } + [
-            "fast.loss", "bulk.goodput", "failover.time.max",
+            "fast.loss", "bulk.goodput", "tcp.goodput", "failover.time.max",
         ]
 
     private let experiment: Experiment
@@ -31,7 +31,8 @@ struct StudyReport {
             }
             figures = Report.table("Metrics over the seeds", ["Metric", "Mean", "Seeds"], rows)
         }
-        return "<h2>\(cells.count > 1 ? "Matrix" : "Seeds")</h2>\n" + note + figures
+        return "<h2>\(cells.count > 1 ? "Matrix" : "Seeds")</h2>\n" + note
+            + LaneComparison(cells: cells).html + figures
             + RunPlots.latencies.map { distributions(of: $0.key, title: $0.value) }.joined()
             + "<h2>Runs</h2>\n"
     }

@@ -47,7 +47,11 @@ struct WriteSamples {
                     sample("state.writes"), sample("state.acked"),
                     sample("state.latency", (time - due) * 1000),
                 ]
-            } else if let wait = history.wait(since: due, of: [node], slowest: slowest) {
+            } else if let wait = history.wait(
+                since: due,
+                outside: history.outages[node] ?? [],
+                slowest: slowest
+            ) {
                 samples += [
                     sample("state.writes"), sample("state.latency", wait * 1000).unfinished,
                 ]

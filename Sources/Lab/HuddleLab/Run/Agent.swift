@@ -9,6 +9,14 @@ import MeshWire
 
 /// Drives one node of an experiment, on that node's thread; every backend runs this same code.
 actor Agent {
+    /// What only a real node has.
+    struct Machine: Sendable {
+        let programs: ProgramSet
+        let pause: PauseDeadline
+        let server: ControlServer?
+        let tcp: TCPTraffic
+    }
+
     /// The seconds between two looks at the drops, each of which also tests the punctuality of timers.
     static let tick: Double = 0.1
 
@@ -16,20 +24,16 @@ actor Agent {
     private let node: Node
     private nonisolated let loop: EventLoop
     private let output: @Sendable (Record) -> Void
-    private let programs: ProgramSet
     /// `nil` in simulation, where the backend pauses the node and no timer is late.
-    private let pause: PauseDeadline?
-    private var links: IncomingLinks
+    private let machine: Machine?
+    /// `nil` if a switch impairs the links.
+    private var links: IncomingLinks?
     private var clock: RunClock
-    private var addresses: [FaultPeer] = []
     private var identities: [NodeID] = []
     private var session: Session?
     private var traffic: Traffic?
     private var tasks: [Task<Void, Never>] = []
-    /// The packets dropped by partitions that have ended.
-    private var blocked: UInt64 = 0
-    /// The active blockages of partitions that have not yet dropped a packet here.
-    private var idleBlockages: [Blockage] = []
+    private var hasServed: Bool = false
     private var fastTotals: [NodeID: FastTotals] = [:]
 
     nonisolated var unownedExecutor: UnownedSerialExecutor {
@@ -40,12 +44,12 @@ actor Agent {
         _ plan: AgentPlan,
         node: Node,
         address: SocketAddress,
-        programs: ProgramSet = ProgramSet(),
-        pause: PauseDeadline? = nil,
+        machine: Machine? = nil,
         output: @escaping @Sendable (Record) -> Void
     ) {
         (self.plan, self.node, self.output) = (plan, node, output)
-        (self.programs, self.pause, links) = (programs, pause, IncomingLinks(plan))
+        self.machine = machine
+        links = plan.host == nil ? IncomingLinks(plan) : nil
         loop = node.loop
         clock = RunClock(loop: node.loop)
         let contact: AgentContact = AgentContact(
@@ -93,28 +97,31 @@ actor Agent {
         switch command {
         case .readClock: emit(.clock(nanoseconds: loop.now.nanoseconds))
         case .connect(let contacts, let ticket): await connect(contacts, ticket: ticket)
-        case .prepare:
-            for (number, program) in plan.programs where program.saysReady {
-                programs.start(number, of: plan, output: output)
-            }
+        case .prepare(let servers):
+            startPrograms { servers ? $0.isServer : !$0.isServer && $0.saysReady }
         case .start(let origin):
             clock.origin = Instant(nanoseconds: origin)
-            programs.setOrigin(Instant(nanoseconds: origin))
+            machine?.programs.setOrigin(Instant(nanoseconds: origin))
+            machine?.tcp.start(at: Instant(nanoseconds: origin))
+            // A server does not use the room, so it does not wait until its node is back in it.
+            startPrograms(where: \.isServer)
             tasks.append(Task { await reportLinksEachSecond() })
             tasks.append(Task { await watchDrops() })
             tasks.append(Task { await followLinkSchedule() })
             await startTraffic()
-        case .block(let blockages): await block(blockages)
-        case .pause: pause?.wait(stopping: programs)
+        case .block(let blockages):
+            reportBlockages()
+            changeLinks { $0.block(blockages, in: &$1) }
+        case .pause: if let machine { machine.pause.wait(stopping: machine.programs) }
         case .leave:
-            programs.kill()
+            machine?.programs.kill()
             await reportDrops()
             await stop()
             tasks.append(Task { await node.stop() })
         case .report:
-            while !programs.isFinished { await loop.sleep(for: .milliseconds(10)) }
+            while machine?.programs.isFinished == false { await loop.sleep(for: .milliseconds(10)) }
             await reportDrops()
-            await reportLinks()
+            reportLinks()
             await reportState()
         }
     }
@@ -122,6 +129,7 @@ actor Agent {
     /// Ends the workloads and the reports.
     func stop() async {
         for task in tasks { task.cancel() }
+        machine?.tcp.stop()
         await traffic?.stop()
     }
 
@@ -130,23 +138,29 @@ actor Agent {
         output(Record(node: plan.index, time: clock.now, event: event))
     }
 
-    /// Changes the node's fault rules together with `links`, on the thread that both share.
-    private func changeLinks(_ body: @Sendable (inout IncomingLinks, inout FaultRules) -> Void) {
-        links = node.assumeIsolated { [links] node in
+    /// Uses the node's fault rules together with `links`, on the thread that both share.
+    @discardableResult
+    private func changeLinks<Value: Sendable>(
+        _ body: @Sendable (inout IncomingLinks, inout FaultRules) -> Value
+    ) -> Value? {
+        guard let current = links else { return nil }
+        let outcome: (links: IncomingLinks, value: Value) = node.assumeIsolated { node in
             node.withFaults { rules in
-                var changed: IncomingLinks = links
-                body(&changed, &rules)
-                return changed
+                var changed: IncomingLinks = current
+                let value: Value = body(&changed, &rules)
+                return (changed, value)
             }
         }
+        links = outcome.links
+        return outcome.value
     }
 
     private func followLinkSchedule() async {
-        for time in links.changes {
+        for time in links?.changes ?? [] {
             await clock.sleep(until: time)
             guard !Task.isCancelled else { return }
             updateLinks(at: max(time, clock.now))
-            await reportLinks()
+            reportLinks()
         }
     }
 
@@ -158,8 +172,14 @@ actor Agent {
     private func connect(_ contacts: [AgentContact], ticket: [UInt8]?) async {
         let sockets: [SocketAddress] = contacts.compactMap { SocketAddress($0.address) }
         identities = contacts.compactMap { NodeID($0.identity) }
-        addresses = zip(identities, sockets).map(FaultPeer.machine)
-        changeLinks { [addresses] in $0.install(in: &$1, addresses: addresses) }
+        let addresses: [FaultPeer] = zip(identities, sockets).map(FaultPeer.machine)
+        changeLinks { $0.install(in: &$1, addresses: addresses) }
+        if links == nil, plan.capturesPackets {
+            // A node captures packets only while it has a rule; this one matches none.
+            await node.withFaults {
+                $0.add(FaultRule(LinkConditions(), peer: .port(0), direction: .incoming))
+            }
+        }
         updateLinks(at: clock.now)
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
         tasks.append(Task { await report(updates) })
@@ -190,7 +210,10 @@ actor Agent {
         let wanted: Int = plan.incarnation == 0 ? identities.count : 2
         while !Task.isCancelled {
             let present: Int = await session?.participants.count(where: \.isPresent) ?? 0
-            if present >= wanted, await session?.localParticipant != nil { return emit(.joined) }
+            let isConnected: Bool = plan.incarnation > 0 || machine?.tcp.isConnected != false
+            if present >= wanted, isConnected, await session?.localParticipant != nil {
+                return emit(.joined)
+            }
             await loop.sleep(for: .milliseconds(10))
         }
     }
@@ -205,37 +228,31 @@ actor Agent {
             output: output
         )
         await traffic?.start()
-        for (number, program) in plan.programs where clock.now < program.end {
+        for (number, program) in plan.programs where !program.isServer && clock.now < program.end {
             tasks.append(Task { await run(program, number: number) })
+        }
+    }
+
+    private func startPrograms(where isSelected: (Program) -> Bool) {
+        for (number, program) in plan.programs.sorted(by: { $0.key < $1.key })
+        where isSelected(program) {
+            machine?.programs.start(number, of: plan, output: output)
         }
     }
 
     private func run(_ program: Program, number: Int) async {
         await clock.sleep(until: program.start)
-        programs.start(number, of: plan, output: output)
+        machine?.programs.start(number, of: plan, output: output)
         await clock.sleep(until: program.end)
-        programs.terminate(number)
-    }
-
-    private func block(_ blockages: [Blockage]) async {
-        await reportBlockages()
-        let senders: [FaultPeer] = Set(blockages.map(\.sender)).sorted().map { addresses[$0] }
-        blocked += await node.withFaults { rules in
-            let dropped: UInt64 = rules.entries.filter(\.rule.isCut).reduce(0) {
-                $0 + $1.counters.cut
-            }
-            rules.remove(where: \.rule.isCut)
-            for sender in senders { rules.add(FaultRule(nil, peer: sender, direction: .incoming)) }
-            return dropped
-        }
-        idleBlockages = blockages
+        machine?.programs.terminate(number)
     }
 
     private func watchDrops() async {
         while !Task.isCancelled {
             let due: Instant = loop.now + .seconds(Self.tick)
             await clock.sleep(until: clock.now + Self.tick)
-            if let pause, case let delay = loop.now - max(due, pause.end), delay > .milliseconds(1),
+            if let pause = machine?.pause, case let delay = loop.now - max(due, pause.end),
+                delay > .milliseconds(1),
                 (0..<plan.duration).contains(clock.now - delay.milliseconds / 1000)
             {
                 emit(.stalled(seconds: delay.milliseconds / 1000))
@@ -244,9 +261,13 @@ actor Agent {
         }
     }
 
-    /// Reports the partitions that have taken effect, and the fast messages that were not sent.
+    /// Reports the partitions that have taken effect, the first client, and the fast messages that were not sent.
     private func reportDrops() async {
-        await reportBlockages()
+        reportBlockages()
+        if !hasServed, let server = machine?.server, await server.hasHadClient {
+            hasServed = true
+            emit(.served)
+        }
         guard plan.workloads.contains(where: { $0.lane == .fast }) else { return }
         let latest: [NodeID: FastTotals] = await node.fastTotals
         for (index, peer) in identities.enumerated() {
@@ -257,15 +278,10 @@ actor Agent {
         }
     }
 
-    private func reportBlockages() async {
-        guard !idleBlockages.isEmpty else { return }
-        let hit: [FaultPeer?] = await node.withFaults(\.entries)
-            .filter { $0.rule.isCut && $0.counters.cut > 0 }.map(\.rule.peer)
-        let faults: Set<Int> = Set(
-            idleBlockages.filter { hit.contains(addresses[$0.sender]) }.map(\.fault)
-        )
-        idleBlockages.removeAll { faults.contains($0.fault) }
-        for fault in faults.sorted() { emit(.blocked(fault: fault)) }
+    private func reportBlockages() {
+        guard links?.hasIdleBlockage == true else { return }
+        let faults: [Int] = changeLinks { $0.takeEffectiveFaults(in: $1) } ?? []
+        for fault in faults { emit(.blocked(fault: fault)) }
     }
 
     private func report(_ updates: MailboxSequence<RoomUpdate>) async {
@@ -285,14 +301,12 @@ actor Agent {
     private func reportLinksEachSecond() async {
         while !Task.isCancelled, clock.now < plan.duration {
             await clock.sleep(until: clock.now + 1)
-            await reportLinks()
+            reportLinks()
         }
     }
 
-    private func reportLinks() async {
-        let entries: [FaultRules.Entry] = await node.withFaults(\.entries)
-        let dropped: UInt64 = entries.filter(\.rule.isCut).reduce(blocked) { $0 + $1.counters.cut }
-        emit(.links(links.totals(of: entries), blocked: dropped))
+    private func reportLinks() {
+        if let report = changeLinks({ $0.report(of: $1) }) { emit(report) }
     }
 
     private func reportState() async {

@@ -1,14 +1,41 @@
 import Foundation
 import HuddleControl
 
+/// The first line that `huddle lab agent` reads.
+struct AgentRequest: Codable, Sendable {
+    enum Role: Codable, Sendable {
+        case node(AgentPlan)
+        case command(CommandSupervisor.Request)
+        case folder(FolderKeeper.Request)
+        /// The switch between the hosts of these nodes.
+        case links([AgentPlan])
+    }
+
+    /// Changes whenever runners and agents of different builds cannot work together.
+    static let currentVersion: Int = 5
+    /// This program under a name that `pkill huddle` misses, for the processes that clean up.
+    static let anonymousProgram: String = "/proc/self/exe"
+
+    let version: Int
+    let role: Role
+
+    init(_ role: Role) {
+        version = Self.currentVersion
+        self.role = role
+    }
+}
+
 /// What one incarnation of a node is told at its start.
 struct AgentPlan: Codable, Sendable {
-    /// Changes whenever runners and agents of different builds cannot work together.
-    static let currentVersion: Int = 4
+    /// What a node needs to know if it has a network of its own, whose links a switch impairs.
+    struct Host: Codable, Sendable {
+        /// The words before each command, which give it the user's own ID.
+        let commandPrefix: [String]
+    }
 
-    var version: Int = Self.currentVersion
     let index: Int
-    let name: String
+    /// The names of all nodes.
+    let names: [String]
     let identitySeed: [UInt8]
     /// The seed of the run, for its programs.
     let seed: UInt64
@@ -29,11 +56,12 @@ struct AgentPlan: Codable, Sendable {
     let workingFolder: String
     /// The node's own files, which outlive an incarnation.
     var home: String?
-    /// Whether the process only provides that folder, and deletes it at the end.
-    var isHomeKeeper: Bool = false
+    var host: Host?
     var incarnation: Int = 0
     /// A restarted node takes its former port, so that the others' rules still match it.
     var port: UInt16 = 0
+
+    var name: String { names[index] }
 }
 
 /// How the other nodes reach and recognize a node.
@@ -64,8 +92,8 @@ enum AgentCommand: Codable, Sendable {
     case readClock
     /// Enters the room that the ticket opens, or creates it.
     case connect([AgentContact], ticket: [UInt8]?)
-    /// Starts the programs that the run waits for.
-    case prepare
+    /// Starts the servers, or the programs that the run waits for.
+    case prepare(servers: Bool)
     /// Starts the workloads; `origin` is the start of the run on the agent's clock.
     case start(origin: Int64)
     /// Drops the packets of exactly these senders.
@@ -98,10 +126,24 @@ struct Record: Codable, Sendable {
         case links([[LinkTotals]], blocked: UInt64)
         /// One of the node's regular timers was this many seconds late.
         case stalled(seconds: Double)
-        case home(path: String)
+        /// The answer to a request.
+        case done(String)
+        case file(FileBlock)
         case packet(PacketRecord)
+        /// A packet that has reached the switch, on its way to this node.
+        case frame(FrameRecord)
+        /// The programs' packets that each partition has dropped on their way to this node.
+        case programsBlocked(packets: UInt64, faults: [Int])
+        /// The switch could not keep up, and has lost this many packets.
+        case overloaded(drops: Int, missedCaptures: Int)
+        /// The congestion control of the node's TCP workloads.
+        case congestionControl(String)
+        /// A program has connected to the node.
+        case served
         case launched(program: Int)
-        case programReady(Int)
+        case programReady(Int, after: Double)
+        /// All of the program's output has been reported.
+        case programEnded(Int)
         /// A program has printed a line of JSON.
         case printed(String, incarnation: Int)
         /// The program has printed more JSON than the history takes.
@@ -109,7 +151,7 @@ struct Record: Codable, Sendable {
         /// Whole lines that the node's programs have printed.
         case output(Data)
         case sample(metric: String, value: Double)
-        case programFailed(Int, reason: String, lastLines: [String])
+        case programFailed(Int, ProgramFailure)
         case state(numbers: [String: Int], conflicts: [String], digest: String)
         case failed(String)
         // The runner records the rest.
@@ -130,4 +172,29 @@ struct PacketRecord: Codable, Sendable {
     let isOutgoing: Bool
     let verdict: String
     let bytes: Data
+}
+
+/// A captured IP packet, as its sender sent it.
+struct FrameRecord: Codable, Sendable {
+    let nanoseconds: Int64
+    let sender: Int
+    let verdict: String
+    /// The sender's node captures its own packets, and can decrypt them.
+    let isFromHuddle: Bool
+    let bytes: Data
+}
+
+/// A part of a file in a program's folder.
+struct FileBlock: Codable, Sendable {
+    /// Relative to the node's home.
+    let path: String
+    let offset: UInt64
+    let bytes: Data
+}
+
+struct ProgramFailure: Codable, Sendable {
+    let reason: String
+    let lastLines: [String]
+    /// Whether it failed before it had done anything.
+    let isAtStart: Bool
 }

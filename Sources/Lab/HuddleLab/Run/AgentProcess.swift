@@ -9,60 +9,71 @@ import MeshStore
 import MeshWire
 import Synchronization
 
-/// The other end of ``ProcessBackend``: `huddle lab agent`.
+/// `huddle lab agent`: a node of an experiment, or one of the processes that serve a run.
 package enum AgentProcess {
+    /// The most that an agent takes to report its programs' last output and to exit.
+    static let exitTime: Duration = .seconds(20)
+
     /// Keeps the records of different threads apart.
     private static let outputLock: Mutex<Void> = Mutex(())
-    /// The folder that this process deletes at its end.
-    private static let keptHome: Mutex<String?> = Mutex(nil)
     private static let programs: ProgramSet = ProgramSet()
     private static let pause: PauseDeadline = PauseDeadline()
-    private static let check: CheckSupervisor = CheckSupervisor()
 
-    /// Runs one node or one check, or keeps a node's folder, until standard input closes.
+    /// Plays the role that the first line of standard input names, until that input closes.
     package static func run(isRemote: Bool, version: String) async throws(Failure) {
         Signals.release()
         ProcessTree.adoptOrphans()
-        let (lines, feed) = AsyncStream<Data>.makeStream()
-        onThread {
-            forEachLine(of: 0) { line in
-                if line.count < 100,
-                    case .pause(let seconds)? = try? JSONDecoder().decode(
-                        AgentCommand.self,
-                        from: line
-                    )
-                {
-                    pause.extend(by: seconds)
-                }
-                feed.yield(line)
-            }
-            end()
-        }
-        var input: AsyncStream<Data>.Iterator = lines.makeAsyncIterator()
-        let first: Data = await input.next() ?? Data()
-        if let request = try? JSONDecoder().decode(CheckSupervisor.Request.self, from: first) {
-            return try await writeLine(check.run(request), to: 1)
-        }
-        guard let plan = try? JSONDecoder().decode(AgentPlan.self, from: first),
-            plan.version == AgentPlan.currentVersion
+        var input: LineReader = LineReader(0)
+        guard let first = input.next() else { return }
+        guard let request = try? JSONDecoder().decode(AgentRequest.self, from: first),
+            request.version == AgentRequest.currentVersion
         else {
             throw Failure(
                 "lab",
                 "the runner is another version of Huddle; install the same one on all hosts"
             )
         }
-        // This ends the process even if the runner's machine vanishes without closing the connection.
+        switch request.role {
+        case .command(let command): try CommandSupervisor.run(command, input: input)
+        case .folder(let folder): try FolderKeeper.run(folder, input: input)
+        case .links(let plans): try SwitchProcess.run(plans, input: input)
+        case .node(let plan):
+            try await run(plan, commands: read(input), isRemote: isRemote, version: version)
+        }
+    }
+
+    @Sendable
+    static func emit(_ record: Record) {
+        outputLock.withLock { _ in writeLine(record, to: 1) }
+    }
+
+    /// Reads on a thread of its own, because a pause blocks the node's.
+    private static func read(_ input: LineReader) -> AsyncStream<AgentCommand> {
+        let (commands, feed) = AsyncStream<AgentCommand>.makeStream()
         onThread {
-            Thread.sleep(forTimeInterval: plan.duration + (plan.isHomeKeeper ? 900 : 400))
+            var input: LineReader = input
+            while let command = input.next(AgentCommand.self) {
+                if case .pause(let seconds) = command { pause.extend(by: seconds) }
+                feed.yield(command)
+            }
             end()
         }
-        guard !plan.isHomeKeeper else {
-            try emit(Record(node: plan.index, time: -1, event: .home(path: makeHome())))
-            while await input.next() != nil {}
-            return
+        return commands
+    }
+
+    private static func run(
+        _ plan: AgentPlan,
+        commands: AsyncStream<AgentCommand>,
+        isRemote: Bool,
+        version: String
+    ) async throws(Failure) {
+        // This ends the process even if the runner's machine vanishes without closing the connection.
+        onThread {
+            Thread.sleep(forTimeInterval: plan.duration + 500)
+            end()
         }
         var configuration: NodeConfiguration = Agent.configuration(for: plan, output: emit)
-        configuration.reach = isRemote ? .everywhere : .loopback
+        configuration.reach = isRemote || plan.host != nil ? .everywhere : .loopback
         if plan.isDurable { configuration.useSQLite() }
         let node: Node
         do {
@@ -72,64 +83,34 @@ package enum AgentProcess {
         }
         let server: ControlServer? =
             plan.programs.isEmpty ? nil : try await serve(node, version: version)
-        defer { withExtendedLifetime(server) {} }
         let agent: Agent = Agent(
             plan,
             node: node,
-            address: try address(port: node.port, isRemote: isRemote),
-            programs: programs,
-            pause: pause,
+            address: plan.host == nil
+                ? try address(port: node.port, isRemote: isRemote)
+                : HostAddress(node: plan.index).socket(port: node.port),
+            machine: Agent.Machine(
+                programs: programs,
+                pause: pause,
+                server: server,
+                tcp: try TCPTraffic(plan, pause: pause, output: emit)
+            ),
             output: emit
         )
-        while let line = await input.next() {
-            if let command = try? JSONDecoder().decode(AgentCommand.self, from: line) {
-                await agent.handle(command)
-            }
-        }
+        for await command in commands { await agent.handle(command) }
     }
 
-    @Sendable
-    private static func emit(_ record: Record) {
-        outputLock.withLock { _ in writeLine(record, to: 1) }
-    }
-
-    /// Exits as a crash does, and takes the programs or the kept folder along.
+    /// Exits as a crash does, and takes the programs along.
     private static func end() -> Never {
         // The programs' last records cannot be written if the runner has stopped reading.
         onThread {
-            Thread.sleep(forTimeInterval: 4)
-            if keptHome.withLock({ $0 == nil }) { _exit(0) }
+            Thread.sleep(forTimeInterval: exitTime.milliseconds / 1000)
+            _exit(0)
         }
         programs.kill()
-        check.kill()
-        keptHome.withLock { path in
-            // If the runner was killed, the node may still be writing.
-            for _ in 0..<20 {
-                guard let path, FileManager.default.fileExists(atPath: path) else { break }
-                if (try? FileManager.default.removeItem(atPath: path)) == nil { usleep(50_000) }
-            }
-        }
+        // A program whose supervisor was killed is this process's child now.
+        Descendants.killAll()
         _exit(0)
-    }
-
-    private static func makeHome() throws(Failure) -> String {
-        // The path of the control socket in it must stay short.
-        let parent: String? = environment("TMPDIR").flatMap {
-            $0.hasPrefix("/") && $0.utf8.count <= 60 ? $0 : nil
-        }
-        return try keptHome.withLock { kept throws(Failure) in
-            let path: String = try makeTemporaryDirectory(
-                in: parent ?? "/tmp",
-                prefix: "huddle-lab-"
-            )
-            kept = path
-            for folder in ["\(path)/bin", Places(below: path).runtime] { makeDirectories(folder) }
-            try? FileManager.default.createSymbolicLink(
-                atPath: "\(path)/bin/huddle",
-                withDestinationPath: executable
-            )
-            return path
-        }
     }
 
     /// Opens the control socket for the node's programs.

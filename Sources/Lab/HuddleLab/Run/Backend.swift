@@ -14,8 +14,18 @@ protocol Backend: Sendable {
         _ plan: AgentPlan,
         output: @escaping @Sendable (Record) -> Void
     ) async throws(Failure) -> any AgentHandle
-    /// Discards the nodes' disks, after all nodes have been killed.
-    func close() async
+    /// Starts the switch that impairs the links of these nodes; `nil` if each node does that itself.
+    func startSwitch(
+        for plans: [AgentPlan],
+        output: @escaping @Sendable (Record) -> Void
+    ) async throws(Failure) -> SwitchHandle?
+}
+
+extension Backend {
+    func startSwitch(
+        for plans: [AgentPlan],
+        output: @escaping @Sendable (Record) -> Void
+    ) async throws(Failure) -> SwitchHandle? { nil }
 }
 
 /// One running incarnation of a node.
@@ -63,8 +73,6 @@ final class SimulatedBackend: Backend {
     private let disks: Mutex<[Int: MemoryDisk]> = Mutex([:])
 
     init(simulation: Simulation) { self.simulation = simulation }
-
-    func close() { disks.withLock { $0 = [:] } }
 
     var now: Instant { .zero + simulation.elapsed }
 

@@ -14,12 +14,17 @@ struct LinkTotals: Codable, Sendable {
     var altered: UInt64 = 0
     /// The sum of the measured delays of the delivered packets.
     var delayMilliseconds: Double = 0
+    /// The packets from the programs' own sockets, and how many of them were dropped or altered.
+    var programPackets: UInt64 = 0
+    var programsAffected: UInt64 = 0
+
+    var affected: UInt64 { lost &+ blocked &+ altered }
 
     static func + (left: LinkTotals, right: LinkTotals) -> LinkTotals {
         var sum: LinkTotals = left
         for count in [
             \LinkTotals.packets, \.copies, \.blocked, \.lost, \.overflowed, \.held, \.delivered,
-            \.altered,
+            \.altered, \.programPackets, \.programsAffected,
         ] {
             sum[keyPath: count] &+= right[keyPath: count]
         }

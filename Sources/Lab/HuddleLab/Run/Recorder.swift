@@ -1,3 +1,4 @@
+import Foundation
 import MeshWire
 import Synchronization
 
@@ -14,6 +15,9 @@ final class Recorder: Sendable {
         var hasJoined: Bool = false
         /// The programs that are ready or have failed.
         var settledPrograms: Set<Int> = []
+        var programFailures: [Int: ProgramFailure] = [:]
+        /// The end of the programs' output, which may show why one is not ready.
+        var lastOutput: Data = Data()
         var leader: Int?
         var hasReported: Bool = false
         var failure: String?
@@ -26,7 +30,12 @@ final class Recorder: Sendable {
         var ticket: [UInt8]?
         /// The number of messages and writes that have completed.
         var activity: Int = 0
+        /// Whether the run is over; a server may then fail because its peers are being killed.
+        var isOver: Bool = false
     }
+
+    /// Stands for the incarnation in the records of the runner and the switch.
+    static let outsider: Int = -1
 
     let state: Mutex<State>
 
@@ -46,7 +55,9 @@ final class Recorder: Sendable {
             case .clock(let reading): state.nodes[node].clock = (reading, now)
             case .created(let ticket): return state.ticket = ticket
             case .failed(let message):
-                if isCurrent { state.nodes[node].failure = state.nodes[node].failure ?? message }
+                if isCurrent || incarnation == Self.outsider {
+                    state.nodes[node].failure = state.nodes[node].failure ?? message
+                }
             case .joined: state.nodes[node].hasJoined = true
             case .view(let view):
                 guard isCurrent else { return }
@@ -59,12 +70,19 @@ final class Recorder: Sendable {
                     return state.records[index] = record
                 }
                 state.linkReports[[node, incarnation]] = state.records.count
-            case .home, .packet, .output: return
-            case .programReady(let number), .programFailed(let number, _, _):
+            case .done, .file, .packet, .frame: return
+            case .output(let data):
+                return state.nodes[node].lastOutput = Data(
+                    (state.nodes[node].lastOutput + data.suffix(1000)).suffix(1000)
+                )
+            case .programReady(let number, _): state.nodes[node].settledPrograms.insert(number)
+            case .programFailed(let number, let failure):
+                guard !state.isOver else { return }
                 state.nodes[node].settledPrograms.insert(number)
+                state.nodes[node].programFailures[number] = failure
             case .dropped, .blocked, .survived, .reverted, .stalled, .launched, .printed,
-                .historyCut,
-                .sample, .began, .ended:
+                .historyCut, .sample, .began, .ended, .programEnded, .programsBlocked, .overloaded,
+                .congestionControl, .served:
                 break
             }
             state.records.append(record)

@@ -14,6 +14,7 @@ struct Runner {
     private let longestDelay: Duration
     private var plans: [AgentPlan]
     private var agents: [(any AgentHandle)?]
+    private var linkSwitch: SwitchHandle?
     private var contacts: [AgentContact] = []
     /// What each agent's clock is ahead of the runner's, in nanoseconds.
     private var offsets: [Int64]
@@ -38,7 +39,7 @@ struct Runner {
             var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(node))
             return AgentPlan(
                 index: node,
-                name: experiment.nodes.all[node],
+                names: experiment.nodes.all,
                 identitySeed: backend.identitySeed(of: node),
                 seed: seed,
                 faultSeed: random.next(),
@@ -72,8 +73,9 @@ struct Runner {
         }
         // A run that never began still has its handshakes to show.
         if origin == nil { beginCapture(at: backend.now) }
+        recorder.state.withLock { $0.isOver = true }
         for node in agents.indices { await kill(node) }
-        await backend.close()
+        await linkSwitch?.close()
         let records: [Record] = recorder.state.withLock { $0.records }
         return failure.map { .failure($0) } ?? .success(records.sorted { $0.time < $1.time })
     }
@@ -81,6 +83,10 @@ struct Runner {
     private var elapsed: Double { origin.map { (backend.now - $0).milliseconds / 1000 } ?? 0 }
 
     private mutating func formRoom() async throws(Failure) {
+        linkSwitch = try await backend.startSwitch(for: plans) { [recorder, backend, files] in
+            files?.add($0)
+            recorder.add($0, incarnation: Recorder.outsider, now: backend.now)
+        }
         for node in agents.indices { try await launch(node) }
         contacts = recorder.nodes.compactMap(\.contact)
         await agents[0]?.send(.connect(contacts, ticket: nil))
@@ -92,22 +98,29 @@ struct Runner {
         ) {
             $0.nodes.allSatisfy(\.hasJoined)
         }
-        try await preparePrograms()
+        try await prepare(servers: true)
+        try await prepare(servers: false)
         let begin: Instant = backend.now + .milliseconds(200)
         origin = begin
         beginCapture(at: begin)
+        linkSwitch?.start(at: begin)
         for node in agents.indices { await start(node) }
     }
 
-    /// Starts the programs that say when they are ready, and waits for that.
-    private func preparePrograms() async throws(Failure) {
-        let awaited: [[Int]] = plans.map { Array($0.programs.filter(\.value.saysReady).keys) }
-        for (agent, programs) in zip(agents, awaited) where !programs.isEmpty {
-            await agent?.send(.prepare)
+    /// Starts the servers, or the programs that say when they are ready, and waits until they are.
+    private func prepare(servers: Bool) async throws(Failure) {
+        for (agent, plan) in zip(agents, plans) where !plan.programs.isEmpty {
+            await agent?.send(.prepare(servers: servers))
         }
-        try await wait(for: #"the programs to print {"ready": true}"#, within: .seconds(60)) {
-            zip($0.nodes, awaited).allSatisfy { $0.settledPrograms.isSuperset(of: $1) }
+        let startup: ProgramStartup = ProgramStartup(experiment, servers: servers)
+        do {
+            try await wait(for: "the programs", within: ProgramStartup.timeLimit) {
+                startup.isSettled($0.nodes)
+            }
+        } catch {
+            guard error.code == "timeOut" else { throw error }
         }
+        try startup.check(recorder.nodes)
     }
 
     private func beginCapture(at time: Instant) {
@@ -196,7 +209,7 @@ struct Runner {
         else { return }
         active[index] = (
             node,
-            fault.kind == .partition ? fault.blocked(isolating: node, nodeCount: nodes.count) : []
+            fault.kind == .partition ? fault.blocked(around: node, nodeCount: nodes.count) : []
         )
         record(.began(fault: index), node: node)
         switch fault.kind {
@@ -236,13 +249,14 @@ struct Runner {
                 effect.cuts.filter { $0.to == node }.map { Blockage(fault: fault, sender: $0.from) }
             }
             await agents[node]?.send(.block(blockages))
+            linkSwitch?.block(blockages, toward: node)
         }
     }
 
     private func record(_ event: Record.Event, node: Int) {
         recorder.add(
             Record(node: node, time: elapsed, event: event),
-            incarnation: -1,
+            incarnation: Recorder.outsider,
             now: backend.now
         )
     }
@@ -265,6 +279,7 @@ struct Runner {
         try await wait(for: "the final reports", within: .seconds(30 + grace)) {
             $0.nodes.allSatisfy { $0.isDown || $0.hasReported }
         }
+        try await linkSwitch?.report()
     }
 
     private func sleep(until seconds: Double) async throws(Failure) {

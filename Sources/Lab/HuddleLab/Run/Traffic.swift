@@ -34,7 +34,7 @@ actor Traffic {
     }
 
     func start() {
-        for (index, workload) in plan.workloads.enumerated() {
+        for (index, workload) in plan.workloads.enumerated() where workload.lane != .tcp {
             let isSender: Bool = workload.senders.contains(plan.index)
             if workload.kind == .state {
                 if isSender { tasks.append(Task { await generateWrites(index) }) }

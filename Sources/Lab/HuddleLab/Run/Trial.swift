@@ -41,7 +41,7 @@ struct Trial: Sendable {
             + (original.repeats > 1 ? [Parameter(key: "seed", value: "\(seed)")] : [])
     }
 
-    /// Performs and judges the run; `folder` receives its logs, captures and history.
+    /// Performs and judges the run; `folder` receives its logs, captures, history and data.
     func perform(
         hosts: RemoteHosts?,
         folder: String?,
@@ -51,6 +51,29 @@ struct Trial: Sendable {
         let files: RunFiles? = folder.map {
             RunFiles(folder: $0, names: experiment.nodes.all, capturesPackets: capturesPackets)
         }
+        if let folder { try RunDirectory(folder).deleteData(of: experiment.nodes.all) }
+        let homes: NodeHomes = NodeHomes(files: files)
+        do {
+            let records: [Record] = try await collectRecords(hosts, homes, files, progress)
+            let history: History = History(records, of: experiment)
+            let check: Check? = try await judge(history, in: folder)
+            var run: Run = Run(records, of: self, lines: history.lines, check: check)
+            if files != nil, !run.failures.isEmpty { try await homes.collect() }
+            await homes.delete()
+            run.files = try files?.close() ?? []
+            return run
+        } catch {
+            await homes.delete()
+            throw error
+        }
+    }
+
+    private func collectRecords(
+        _ hosts: RemoteHosts?,
+        _ homes: NodeHomes,
+        _ files: RunFiles?,
+        _ progress: @escaping @Sendable (Double) -> Void
+    ) async throws(Failure) -> [Record] {
         let drive: @Sendable (any Backend) async -> Result<[Record], Failure> = { backend in
             var runner: Runner = Runner(
                 experiment,
@@ -62,42 +85,36 @@ struct Trial: Sendable {
             )
             return await runner.run()
         }
-        let outcome: Result<[Record], Failure>
-        if experiment.backend == .simulated {
+        switch experiment.backend {
+        case .simulated:
             let simulation: Simulation = Simulation(seed: seed, isOrdered: true)
-            outcome = await simulation.drive {
+            return try await simulation.drive {
                 await drive(SimulatedBackend(simulation: simulation))
-            }
-        } else {
-            outcome = await drive(ProcessBackend(hosts: hosts))
+            }.get()
+        case .processes, .ssh:
+            return try await drive(ProcessBackend(hosts: hosts, homes: homes)).get()
+        case .namespaces: return try await drive(NamespaceBackend(homes: homes)).get()
         }
-        try files?.close()
-        let records: [Record] = try outcome.get()
-        let history: History = History(records, of: experiment)
-        return Run(
-            records,
-            of: self,
-            lines: history.lines,
-            check: try await judge(history, in: folder)
-        )
     }
 
     /// Writes the history, and runs the experiment's check on it.
     private func judge(_ history: History, in folder: String?) async throws(Failure) -> Check? {
-        guard !experiment.programs.isEmpty, folder != nil || experiment.check != nil else {
-            return nil
+        guard !experiment.programs.isEmpty else { return nil }
+        guard let folder else {
+            guard experiment.check != nil else { return nil }
+            return try await ScratchFolder.with { scratch throws(Failure) in
+                try await judge(history, in: scratch.path)
+            }
         }
-        let directory: RunDirectory =
-            if let folder { RunDirectory(folder) } else { try RunDirectory.temporary() }
-        defer { if folder == nil { directory.remove() } }
-        try directory.create()
-        try directory.write(history.ndjson, to: "history.ndjson")
+        try RunDirectory(folder).create()
+        try RunDirectory(folder).write(history.ndjson, to: "history.ndjson")
         guard let command = experiment.check else { return nil }
         return try await HistoryCheck(
             command: command,
             workingFolder: experiment.folder,
-            seed: seed
+            seed: seed,
+            names: experiment.nodes.all
         )
-        .run(on: history, in: directory.path)
+        .run(on: history, in: folder)
     }
 }

@@ -5,7 +5,16 @@ import MeshNet
 
 /// Reads a program's standard output and error, passes them on, and reports the JSON lines in the former.
 struct ProgramOutput {
-    private static let lineLimit: Int = 64 << 10
+    private struct Stream {
+        let descriptor: Int32
+        let isStandardOutput: Bool
+        var input: FrameBuffer = FrameBuffer()
+        /// Whether the start of the current line has been taken, because it was too long.
+        var isWithinLine: Bool = false
+        var isOpen: Bool = true
+    }
+
+    private static let lineLimit: Int = 8 << 20
     private static let sampleLimit: Int = 200_000
     private static let metricLimit: Int = 32
     private static let historyLimit: (lines: Int, bytes: Int) = (200_000, 32 << 20)
@@ -13,7 +22,11 @@ struct ProgramOutput {
     /// Why the samples or the history cannot be trusted, if so.
     private(set) var problem: String?
     private(set) var isReady: Bool = false
-    private var streams: [(descriptor: Int32, input: FrameBuffer, isStandardOutput: Bool)]
+    /// Whether it has printed a line for the history.
+    var hasJSON: Bool { history.lines > 0 }
+    private var streams: [Stream]
+    /// False for a server, whose output only goes to the log.
+    private let readsJSON: Bool
     private let number: Int
     private let incarnation: Int
     private let isHistoryChecked: Bool
@@ -29,15 +42,17 @@ struct ProgramOutput {
         _ descriptors: [Int32],
         program: Int,
         of plan: AgentPlan,
+        readsJSON: Bool,
         emit: @escaping @Sendable (Record.Event) -> Void
     ) {
-        streams = descriptors.map { ($0, FrameBuffer(), $0 == descriptors[0]) }
+        streams = descriptors.map { Stream(descriptor: $0, isStandardOutput: $0 == descriptors[0]) }
+        self.readsJSON = readsJSON
         (number, incarnation, isHistoryChecked) = (program, plan.incarnation, plan.isHistoryChecked)
         self.emit = emit
     }
 
     /// The streams that some process can still write to.
-    var openDescriptors: [Int32] { streams.map(\.descriptor) }
+    var openDescriptors: [Int32] { streams.filter(\.isOpen).map(\.descriptor) }
 
     /// The last lines that were not samples, also those that have no newline yet.
     var lastLines: [String] {
@@ -50,50 +65,67 @@ struct ProgramOutput {
     /// Handles what has arrived, and returns whether anything had.
     @discardableResult
     mutating func read() -> Bool {
-        let ready: [Bool] = waitReadable(openDescriptors, within: .zero)
+        let ready: [Bool] = waitReadable(streams.map { $0.isOpen ? $0.descriptor : -1 }, within: .zero)
         for index in streams.indices.reversed() where ready[index] {
-            let bytes: [UInt8] = readSome(streams[index].descriptor, limit: Self.lineLimit) ?? []
+            let bytes: [UInt8] = readSome(streams[index].descriptor, limit: 64 << 10) ?? []
             streams[index].input.append(bytes)
-            takeLines(of: index, takesRest: bytes.isEmpty)
-            if bytes.isEmpty { streams.remove(at: index) }
+            streams[index].isOpen = !bytes.isEmpty
+            takeLines(of: index, takesRest: false)
         }
         return ready.contains(true)
     }
 
-    /// Reads what is left; a process outside the program's group cannot prolong that.
-    ///
-    /// If the program `isInterrupted`, an unfinished line is not held against it.
-    mutating func finish(isInterrupted: Bool) {
-        for _ in 0..<64 {
+    /// Reads what has been written until now; a process that goes on writing cannot prolong that.
+    mutating func drain() {
+        for _ in 0..<1024 {
             guard read() else { break }
         }
+    }
+
+    /// Reads what is left. If the program `isInterrupted`, an unfinished line is not held against it.
+    mutating func finish(isInterrupted: Bool) {
+        drain()
         let earlier: String? = problem
         for index in streams.indices { takeLines(of: index, takesRest: true) }
         if isInterrupted { problem = earlier }
     }
 
     private mutating func takeLines(of index: Int, takesRest: Bool) {
-        var lines: [[UInt8]] = []
-        while let line = streams[index].input.popLine() { lines.append(line) }
-        let rest: Int = streams[index].input.count
-        if rest > Self.lineLimit || takesRest && rest > 0, let line = streams[index].input.pop(rest)
-        {
-            lines.append(line)
-        }
         var block: [UInt8] = []
-        for line in lines {
-            let meaning: ProgramLine = ProgramLine(line)
-            switch (meaning, streams[index].isStandardOutput) {
-            case (.sample, true): break
-            case (.sample, false): refuse("a sample on standard error; print it on standard output")
-            default: tail.append(line)
-            }
-            if streams[index].isStandardOutput { take(meaning) }
-            if forwardedBytes <= RunFiles.logLimit { block += line + [0x0a] }
+        while let line = streams[index].input.popLine() {
+            take(line, of: index, into: &block)
+            streams[index].isWithinLine = false
+        }
+        let count: Int = streams[index].input.count
+        if count > Self.lineLimit || takesRest && count > 0,
+            let rest = streams[index].input.pop(count)
+        {
+            take(rest, of: index, into: &block)
+            streams[index].isWithinLine = true
         }
         tail = tail.suffix(20)
         forwardedBytes += block.count
         if !block.isEmpty { emit(.output(Data(block))) }
+    }
+
+    private mutating func take(_ line: [UInt8], of index: Int, into block: inout [UInt8]) {
+        if forwardedBytes <= RunFiles.logLimit { block += line + [0x0a] }
+        let isTooLong: Bool = line.count > Self.lineLimit
+        // The start of a line that is too long shows what it was meant to be.
+        let meaning: ProgramLine =
+            !readsJSON || streams[index].isWithinLine
+            ? .text : ProgramLine(isTooLong ? Array(line.prefix(1000)) : line)
+        switch (meaning, streams[index].isStandardOutput) {
+        case (.sample, true): break
+        case (.sample, false): refuse("a sample on standard error; print it on standard output")
+        default: tail.append(Array(line.prefix(300)))
+        }
+        guard streams[index].isStandardOutput else { return }
+        switch meaning {
+        case .json where isTooLong, .brokenJSON where isTooLong:
+            omit("a JSON line of more than \(Self.lineLimit >> 20) MiB")
+        default: take(meaning)
+        }
     }
 
     private mutating func take(_ line: ProgramLine) {
@@ -101,7 +133,7 @@ struct ProgramOutput {
         case .text: break
         case .json(let text, let saysReady):
             addToHistory(text)
-            if saysReady, !exchange(&isReady, with: true) { emit(.programReady(number)) }
+            if saysReady { isReady = true }
         case .sample(let text, let metric, let value):
             addToHistory(text)
             sampleCount += 1
@@ -128,13 +160,17 @@ struct ProgramOutput {
         history = (history.lines + 1, history.bytes + text.utf8.count)
         if history.lines <= Self.historyLimit.lines, history.bytes <= Self.historyLimit.bytes {
             emit(.printed(text, incarnation: incarnation))
-        } else if isHistoryChecked {
-            refuse(
+        } else {
+            omit(
                 "more than \(Self.historyLimit.lines) lines or \(Self.historyLimit.bytes >> 20) MiB of JSON"
             )
-        } else if !exchange(&isHistoryCut, with: true) {
-            emit(.historyCut(program: number))
         }
+    }
+
+    /// A check must see every line; without one, a warning is enough.
+    private mutating func omit(_ reason: String) {
+        guard !isHistoryChecked else { return refuse(reason) }
+        if !exchange(&isHistoryCut, with: true) { emit(.historyCut(program: number)) }
     }
 
     private mutating func refuse(_ reason: String) { problem = problem ?? reason }
