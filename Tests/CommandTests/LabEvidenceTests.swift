@@ -169,6 +169,30 @@ struct LabEvidenceTests {
         #expect(outcome.code == 2 && outcome.errors.contains(cause), "\(outcome.errors)")
     }
 
+    @Test("a node that is killed does not release its program's lock")
+    func crashKeepsLock() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try lab(
+            "run",
+            """
+            cat >hold.sh <<'END'
+            touch held; \(Self.ready); exec sleep 99
+            END
+            if [ $HUDDLE_NODE = b ]; then exec huddle lock door -- sh hold.sh; fi
+            until test -e held; do sleep 0.1; done
+            trap '' TERM; \(Self.ready)
+            huddle lock door -- echo '{"metric": "granted", "value": 1}'
+            """,
+            in: home,
+            program: "ready: true",
+            keys: #"duration: "3s", timeline: [{ at: "1s", fault: "kill", node: "b" }]"#
+        )
+        #expect(outcome.code == 0, "\(outcome.output)\(outcome.errors)")
+        let time = try home.shell("grep granted out/samples.csv | cut -d, -f1 | tr -d '\\n'")
+        #expect(try #require(Double(time)) > 3)
+    }
+
     @Test("shrinking keeps the first failure, its data and its logs")
     func firstFailure() throws {
         let home = try Home()
@@ -178,7 +202,7 @@ struct LabEvidenceTests {
             .write(toFile: "\(home.folder)/check.sh", atomically: true, encoding: .utf8)
         let outcome = try lab(
             "hunt",
-            #"echo kept >"$HUDDLE_DATA/orders"; \#(Self.ticks)"#,
+            #"mkdir -pm 700 "$HUDDLE_DATA/empty"; echo kept >"$HUDDLE_DATA/orders"; \#(Self.ticks)"#,
             in: home,
             keys:
                 #"duration: "3s", faults: { kinds: ["kill"], count: 1 }, check: ["sh", "check.sh"]"#,
@@ -191,6 +215,7 @@ struct LabEvidenceTests {
         let output = try home.shell(
             """
             cd out; cat ?.data/program-0/orders first-failure/?.data/program-0/orders | uniq
+            test "$(stat -c %a ?.data/program-0/empty | uniq)" = 700
             grep -q 'was lost' first-failure/check.txt; grep -q 'failed in . of 5 replays' report.html
             grep -q 'seed 1' report.html; grep -q 'begins: kill [ab]' report.html
             for link in $(grep -o 'href="[^"]*' report.html | cut -c7-); do test -e $link; echo $link; done | xargs

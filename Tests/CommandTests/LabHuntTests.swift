@@ -176,6 +176,7 @@ struct LabHuntTests {
             ("faults: { count: 33 }", "from 1 to 32"),
             (#"faults: { for: "1s..7s" }"#, "raise 'duration' or lower 'quiet'"),
             (#"faults: { for: "2s..1s" }"#, "a range such as"),
+            (#"faults: { for: "0.1s...5s" }"#, "a range such as"),
             (#"faults: { targets: ["leder"] }"#, "did you mean 'leader'?"),
             (#"faults: { targets: "leader", kinds: ["link"] }"#, "cannot follow the leader"),
             (#"faults: { shapes: ["bridge"] }"#, "three nodes"),

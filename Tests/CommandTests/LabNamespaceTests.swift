@@ -173,6 +173,25 @@ struct LabNamespaceTests {
         #expect((result["congestionControl"] as? String)?.contains("reno") == true)
     }
 
+    @Test("a restarted server has new process IDs, and its shared memory ends with the run")
+    func restart() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let memory = "/dev/shm/\(UUID())"
+        let outcome = try run(
+            """
+            duration: "8s", timeline: [{ at: "1s", fault: "power-cut", node: "b", restart: "0.1s" }],
+            workload: [{ kind: "server", from: "b", command: ["sh", "p.sh"], ready: ["test", "-s", "\(memory)"] }]
+            """,
+            script: "echo $$ >>\(memory); xargs <\(memory); exec sleep 99",
+            in: home
+        )
+        #expect(outcome.code == 0 && !outcome.output.contains("rejoin"), "\(outcome.output)")
+        #expect(outcome.output.contains("no program sent a packet"))
+        #expect(try home.shell("cat out/b.log").contains(/\b1\d\d 11\d\d\n/))
+        #expect(!FileManager.default.fileExists(atPath: memory))
+    }
+
     @Test("the sweep puts TCP beside both lanes")
     func sweep() throws {
         let home = try Home()

@@ -1,4 +1,6 @@
-/// Narrows the faults that ``RandomFaults`` draws. The default draws nothing more, so seeds keep their schedules.
+/// Narrows the faults that ``RandomFaults`` draws.
+///
+/// The default draws nothing more, so seeds keep their schedules.
 package struct FaultAim: Sendable {
     /// How a partition treats its nodes.
     package enum Shape: String, CaseIterable, Sendable {

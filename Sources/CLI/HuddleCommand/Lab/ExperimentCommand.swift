@@ -33,7 +33,7 @@ enum ExperimentCommand {
             + invocation.words(except: ["--out", "--pcap", "--json", "--seed"])
             + ["--seed", "\(experiment.seed)"]
         let progress: ProgressLine = ProgressLine()
-        let (runs, seconds): (Int, String) = (experiment.runCount, significant(experiment.duration))
+        let runs: Int = experiment.runCount
         let result: ExperimentResult
         do {
             defer { progress.clear() }
@@ -43,8 +43,8 @@ enum ExperimentCommand {
                 directory: directory,
                 capturesPackets: invocation.has("--pcap"),
                 replay: replay.map(quoted).joined(separator: " ")
-            ) { run, time in
-                progress.show("run \(run + 1) of \(runs): \(Int(time)) of \(seconds) s")
+            ) { run, state in
+                progress.show("run \(run + 1) of \(runs): \(state)")
             }
         }
         let summary: ExperimentSummary = result.summary
@@ -180,9 +180,11 @@ enum ExperimentCommand {
         let tcp: [String] = run.congestionControl.map { ["TCP's congestion control: \($0)"] } ?? []
         let heading: String = run.label.isEmpty ? "" : Style.bold(run.label.printable)
         let verdicts: String = run.expectations.isEmpty ? "no expectations to check" : checks.text
-        let output: [String] = run.expectations.compactMap(\.output).flatMap {
-            $0.isEmpty
-                ? [] : ["last output of the failed program:"] + $0.map { "  | \($0)".printable }
+        let output: [String] = run.expectations.flatMap { check in
+            let lines: [String] = (check.output ?? []).map { "  | \($0)" }
+            return (lines.isEmpty ? [] : ["last output (\(check.expectation)):"] + lines).map(
+                \.printable
+            )
         }
         let faults: [String] = (run.faults ?? []).map { "random fault: \($0)".printable }
         let notes: [String] =

@@ -262,7 +262,13 @@ package struct Experiment: Sendable {
         let workload: Workload = try Workload(fields, nodes: nodes, duration: duration)
         guard workload.kind != .churn else { return try timeline.addChurn(workload, fields) }
         guard workload.kind != .program, workload.kind != .server else {
-            return try programs.append(Program(workload, fields))
+            let program: Program = try Program(workload, fields)
+            if program.text.contains("$HUDDLE_"),
+                !program.command.contains(where: { $0.wholeMatch(of: /-\w*c/) != nil })
+            {
+                warn(#"only a shell replaces variables; write ["sh", "-c", "…"]"#, at: item)
+            }
+            return programs.append(program)
         }
         guard messageCount(of: workload).isFinite else {
             throw item.error("a bulk transfer needs 'bytes', or a 'rate' or 'trace' on its links")

@@ -29,6 +29,11 @@ struct Program: Codable, Sendable {
         isServer = workload.kind == .server
         guard !isServer else {
             try fields.reject(["at", "for"], for: "a server, which runs throughout")
+            if let ready = fields["ready"], (try? ready.flag()) != nil {
+                throw ready.error(
+                    #"a server's 'ready' is a command, such as ["redis-cli", "ping"]"#
+                )
+            }
             probe = try fields["ready"]?.command()
             saysReady = probe != nil
             return
@@ -46,7 +51,9 @@ struct Program: Codable, Sendable {
     /// The command on one line, for people.
     var text: String { command.joined(separator: " ") }
 
-    /// Repeats the probe until it succeeds, and logs each new complaint. A try that hangs is given up.
+    /// Repeats the probe until it succeeds, and logs each new complaint.
+    ///
+    /// A try that hangs is given up.
     var probeLoop: [String] {
         let script: String = """
             until said=$(timeout -k 1 3 "$@" 2>&1); do

@@ -78,7 +78,8 @@ struct RandomTimeline: Sendable {
         for part in try place.text().split(separator: "..", omittingEmptySubsequences: false) {
             bounds.append(Int((try place.seconds(String(part)) * 1000).rounded()))
         }
-        guard bounds.count <= 2, let shortest = bounds.first, let longest = bounds.last,
+        guard bounds.count <= 2, try !place.text().contains("..."), let shortest = bounds.first,
+            let longest = bounds.last,
             10 <= shortest, shortest <= longest
         else {
             throw place.error(#"expected a time of at least 10ms, or a range such as "2s..8s""#)

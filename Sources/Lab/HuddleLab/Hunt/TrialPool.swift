@@ -17,7 +17,7 @@ struct TrialPool {
             number: Int,
             hosts: RemoteHosts?,
             scratch: RunDirectory,
-            progress: @escaping @Sendable (Double) -> Void
+            progress: @escaping @Sendable (String) -> Void
         ) async {
             let folder: RunDirectory = RunDirectory("\(scratch.path)/\(number)")
             (self.number, self.trial, self.folder) = (number, trial, folder)
@@ -44,7 +44,6 @@ struct TrialPool {
     /// How often a schedule must pass before it counts as harmless; only a simulation repeats exactly.
     let tries: Int
     private let widthLimit: Int
-    private let duration: Double
     private let progress: @Sendable (String) -> Void
     private let adapts: Bool
     private let hosts: RemoteHosts?
@@ -61,7 +60,6 @@ struct TrialPool {
     ) {
         let isSimulated: Bool = experiment.backend == .simulated
         tries = isSimulated ? 1 : 3
-        duration = experiment.duration
         self.progress = progress
         widthLimit = isSimulated ? 1 : jobs ?? max(Parallel.cores * 9 / experiment.nodeCount, 1)
         width = min(jobs ?? Parallel.cores, widthLimit)
@@ -73,10 +71,8 @@ struct TrialPool {
         _ trials: [Trial],
         status: String
     ) async throws(Failure) -> [Attempt] {
-        let progress: @Sendable (Double) -> Void = { [progress, duration] time in
-            progress(
-                "\(status); \(trials.count) running, at \(Int(time)) of \(significant(duration)) s"
-            )
+        let progress: @Sendable (String) -> Void = { [progress] in
+            progress("\(status); \(trials.count) running, \($0)")
         }
         var attempts: [Attempt] = []
         var interruption: Failure?

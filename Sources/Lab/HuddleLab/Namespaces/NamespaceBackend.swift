@@ -26,14 +26,19 @@ final class NamespaceBackend: RealBackend {
     private static let isolation: [String] = [
         "unshare", "--uts", "--ipc", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
     ]
-    /// Takes the home, the host's name and the command. No resolver of this machine may see a name.
+    /// Takes the home, the host's name, a process ID, a folder for shared memory, and the command.
+    ///
+    /// No resolver of this machine may see a name. A restart gets new process IDs, because a server takes a
+    /// process with the ID from its stale lock file for another copy of itself.
     private static let setup: String = """
         mount -n --bind "$1/hosts" /etc/hosts
         [ ! -e /etc/nsswitch.conf ] || mount -n --bind "$1/nsswitch.conf" /etc/nsswitch.conf
         [ ! -d /run/nscd ] || mount -n -t tmpfs none /run/nscd
         mount -n -t sysfs none /sys 2>/dev/null || true
         hostname "$2"
-        shift 2
+        { echo "$3" >/proc/sys/kernel/ns_last_pid; } 2>/dev/null || true
+        [ -z "$4" ] || [ ! -d /dev/shm ] || { mkdir -p "$4"; mount -n --bind "$4" /dev/shm; }
+        shift 4
         exec "$@"
         """
     private static let isSupported: Atomic<Bool> = Atomic(false)
@@ -69,9 +74,17 @@ final class NamespaceBackend: RealBackend {
         plan.port = HostAddress.huddlePort
         plan.host = AgentPlan.Host(commandPrefix: Self.commandPrefix)
         if plan.incarnation == 0 { try Self.writeNames(plan.names, to: RunDirectory(home)) }
+        // Killed servers leave their shared memory behind, so it is in the home, unless that would hide files.
+        let wouldHide: Bool = [home, executable, plan.workingFolder].contains {
+            URL(filePath: $0).resolvingSymlinksInPath().path.hasPrefix("/dev/shm")
+        }
+        let settings: [String] = [
+            home, plan.name, "\(plan.incarnation % 30 * 1000 + 100)",
+            wouldHide ? "" : "\(home)/shm",
+        ]
         let agent: AgentChannel = try AgentChannel(
             try await links.powerOn(plan.index) + Self.isolation
-                + ["sh", "-ec", Self.setup, "sh", home, plan.name, executable, "lab", "agent"],
+                + ["sh", "-ec", Self.setup, "sh"] + settings + [executable, "lab", "agent"],
             role: .node(plan),
             nodes: plan.index...plan.index,
             output: output

@@ -52,7 +52,9 @@ struct CommandTree {
     var descriptor: Int32 { reports.descriptor }
     var hasMainExited: Bool { orphanedGroup != nil }
 
-    /// Whether the command has ended, and its group has not. A daemon has left that group, and may run on.
+    /// Whether the command has ended, and its group has not.
+    ///
+    /// A daemon has left that group, and may run on.
     var hasLeftoverWork: Bool { orphanedGroup.map { Glibc.kill(-$0, 0) == 0 } ?? false }
 
     static func describe(_ status: Int32) -> String {

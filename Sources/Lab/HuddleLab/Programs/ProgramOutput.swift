@@ -65,7 +65,8 @@ struct ProgramOutput {
     /// Handles what has arrived, and returns whether anything had.
     @discardableResult
     mutating func read() -> Bool {
-        let ready: [Bool] = waitReadable(streams.map { $0.isOpen ? $0.descriptor : -1 }, within: .zero)
+        let watched: [Int32] = streams.map { $0.isOpen ? $0.descriptor : -1 }
+        let ready: [Bool] = waitReadable(watched, within: .zero)
         for index in streams.indices.reversed() where ready[index] {
             let bytes: [UInt8] = readSome(streams[index].descriptor, limit: 64 << 10) ?? []
             streams[index].input.append(bytes)
@@ -82,7 +83,9 @@ struct ProgramOutput {
         }
     }
 
-    /// Reads what is left. If the program `isInterrupted`, an unfinished line is not held against it.
+    /// Reads what is left.
+    ///
+    /// If the program `isInterrupted`, an unfinished line is not held against it.
     mutating func finish(isInterrupted: Bool) {
         drain()
         let earlier: String? = problem

@@ -18,7 +18,9 @@ struct ProgramStartup {
         failedServer(nodes) != nil || unready(nodes) == nil
     }
 
-    /// Throws unless the run can begin. A program that has failed does not prevent that, but fails the run.
+    /// Throws unless the run can begin.
+    ///
+    /// A program that has failed does not prevent that, but fails the run.
     func check(_ nodes: [Recorder.Status]) throws(Failure) {
         if let (node, number) = failedServer(nodes),
             let failure = nodes[node].programFailures[number]

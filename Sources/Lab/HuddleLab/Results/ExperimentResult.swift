@@ -53,6 +53,8 @@ struct Run: Sendable {
     let failures: [FailureSignature]
     /// The end of the time axis, which includes what programs print while they end.
     let end: Double
+    /// If not, the room's figures are left out, because a reader would take them for those of a database.
+    let usesHuddle: Bool
     /// The logs, captures and data in the run's folder.
     var files: [String] = []
 
@@ -60,13 +62,15 @@ struct Run: Sendable {
         let experiment: Experiment = trial.experiment
         let history: RoomHistory = RoomHistory(records, of: experiment)
         let programs: ProgramResults = ProgramResults(records, of: experiment, history: history)
+        let traffic: ProgramTraffic = ProgramTraffic(records, of: experiment)
+        usesHuddle = !traffic.isAllThatCounts
+        let roomSamples: [Sample] = usesHuddle ? history.samples : []
         let samples: [Sample] =
-            (history.samples + programs.samples
+            (roomSamples + programs.samples
             + MessageSamples(records, of: experiment, links: trial.links, history: history).samples
             + WriteSamples(records, of: experiment, history: history).samples)
             .sorted { $0.time < $1.time }
         (self.history, self.samples, schedule, self.lines) = (history, samples, trial.links, lines)
-        let traffic: ProgramTraffic = ProgramTraffic(records, of: experiment)
         let audit: LinkAudit = LinkAudit(
             records,
             of: experiment,
@@ -170,14 +174,14 @@ package struct ExperimentResult: Sendable {
     /// Whether the machines kept the requested times in all runs.
     package var isPunctual: Bool { runs.allSatisfy(\.isPunctual) }
 
-    /// Performs the runs one after another; `progress` receives a run's number and its time in seconds.
+    /// Performs the runs one after another; `progress` receives a run's number and how far it is.
     package init(
         running experiment: Experiment,
         hosts: RemoteHosts?,
         directory: RunDirectory? = nil,
         capturesPackets: Bool = false,
         replay: String,
-        progress: @escaping @Sendable (Int, Double) -> Void
+        progress: @escaping @Sendable (Int, String) -> Void
     ) async throws(Failure) {
         var runs: [Run] = []
         for number in 0..<experiment.runCount {

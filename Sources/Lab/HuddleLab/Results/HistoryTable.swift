@@ -11,7 +11,9 @@ struct HistoryTable {
 
     let run: Run
     let names: [String]
-    /// About how many lines to show. A long history keeps the first and the last of each group.
+    /// About how many lines to show.
+    ///
+    /// A long history keeps the first and the last of each group.
     let budget: Int
 
     var html: String {

@@ -43,6 +43,9 @@ struct ProgramTraffic {
         }
         isAllThatCounts = experiment.backend == .namespaces && !usesHuddle
         congestionControl = algorithms.isEmpty ? nil : algorithms.sorted().joined(separator: ", ")
+        if isAllThatCounts, !hasPackets, blocked == 0 {
+            warnings.append("no program sent a packet to another host")
+        }
         for index in effective.subtracting(met).sorted() {
             let start: String = significant(experiment.timeline.faults[index].start)
             let message: String = "the partition at \(start) s blocked no packet of a program"

@@ -121,8 +121,9 @@ final class RunFiles: Sendable {
             !block.path.utf8.contains(0),
             !block.path.utf8.split(separator: 0x2f).contains(where: { $0.elementsEqual("..".utf8) })
         else { return }
-        state.dataBytes[node] = earlier + block.bytes.count
-        if earlier + block.bytes.count > FolderKeeper.dataLimit {
+        let total: Int = earlier + (block.bytes?.count ?? 0)
+        state.dataBytes[node] = total
+        if total > FolderKeeper.dataLimit {
             Terminal.log(
                 "huddle: warning: the programs on \(names[node]) have more than \(FolderKeeper.dataLimit >> 20) MiB of data; the rest is not kept"
             )
@@ -133,10 +134,25 @@ final class RunFiles: Sendable {
                 at: file.deletingLastPathComponent(),
                 withIntermediateDirectories: true
             )
-            if !FileManager.default.fileExists(atPath: file.path) { try Data().write(to: file) }
+            // Databases refuse a folder that others can read, and the next run must be able to delete it.
+            let mode: Int = block.mode & 0o777 | (block.bytes == nil ? 0o700 : 0o600)
+            guard let bytes = block.bytes else {
+                return try FileManager.default.createDirectory(
+                    at: file,
+                    withIntermediateDirectories: true,
+                    attributes: [.posixPermissions: mode]
+                )
+            }
+            if !FileManager.default.fileExists(atPath: file.path) {
+                _ = FileManager.default.createFile(
+                    atPath: file.path,
+                    contents: nil,
+                    attributes: [.posixPermissions: mode]
+                )
+            }
             let handle: FileHandle = try FileHandle(forWritingTo: file)
             try handle.truncate(atOffset: block.offset)
-            try handle.write(contentsOf: block.bytes)
+            try handle.write(contentsOf: bytes)
         } catch {
             Terminal.log(
                 "huddle: warning: cannot keep \(file.path): \(error.localizedDescription)".printable

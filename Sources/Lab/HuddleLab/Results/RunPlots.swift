@@ -23,7 +23,8 @@ struct RunPlots {
         }
         return cumulative.html + overTime("Latency over time", "Maximum per interval (ms)", latency)
             + goodput(of: "bulk.goodput", title: "Goodput")
-            + goodput(of: "tcp.goodput", title: "TCP goodput") + programs + leaders
+            + goodput(of: "tcp.goodput", title: "TCP goodput") + programs
+            + (run.usesHuddle ? leaders : "")
     }
 
     /// Returns about 100 points of the cumulative distribution.

@@ -184,12 +184,14 @@ struct FrameRecord: Codable, Sendable {
     let bytes: Data
 }
 
-/// A part of a file in a program's folder.
+/// A part of a file of a program's, or one of its folders.
 struct FileBlock: Codable, Sendable {
     /// Relative to the node's home.
     let path: String
+    let mode: Int
     let offset: UInt64
-    let bytes: Data
+    /// `nil` for a folder.
+    let bytes: Data?
 }
 
 struct ProgramFailure: Codable, Sendable {

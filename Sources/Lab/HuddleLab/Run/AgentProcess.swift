@@ -18,6 +18,7 @@ package enum AgentProcess {
     private static let outputLock: Mutex<Void> = Mutex(())
     private static let programs: ProgramSet = ProgramSet()
     private static let pause: PauseDeadline = PauseDeadline()
+    private static let nodeLoop: Mutex<EventLoop?> = Mutex(nil)
 
     /// Plays the role that the first line of standard input names, until that input closes.
     package static func run(isRemote: Bool, version: String) async throws(Failure) {
@@ -81,6 +82,7 @@ package enum AgentProcess {
         } catch {
             throw Failure("lab", "\(error)")
         }
+        nodeLoop.withLock { $0 = node.loop }
         let server: ControlServer? =
             plan.programs.isEmpty ? nil : try await serve(node, version: version)
         let agent: Agent = Agent(
@@ -107,10 +109,23 @@ package enum AgentProcess {
             Thread.sleep(forTimeInterval: exitTime.milliseconds / 1000)
             _exit(0)
         }
+        haltNode()
         programs.kill()
         // A program whose supervisor was killed is this process's child now.
         Descendants.killAll()
         _exit(0)
+    }
+
+    /// A node that saw its programs die would release their locks, which a crashed one cannot.
+    private static func haltNode() {
+        guard let loop = nodeLoop.withLock({ $0 }), !loop.isCurrent else { return }
+        let halted: DispatchSemaphore = DispatchSemaphore(value: 0)
+        loop.execute {
+            halted.signal()
+            while true { sleep(60) }
+        }
+        // A paused node is halted already.
+        if pause.end < SystemClock.now() { _ = halted.wait(timeout: .now() + 1) }
     }
 
     /// Opens the control socket for the node's programs.

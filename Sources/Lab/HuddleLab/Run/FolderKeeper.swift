@@ -61,7 +61,7 @@ enum FolderKeeper {
         }
     }
 
-    /// Sends the regular files of the programs' folders, without the blocks that have only zeros.
+    /// Sends the programs' folders and regular files, without the blocks that have only zeros.
     private static func sendData(in home: String, _ send: (FileBlock) -> Void) {
         let paths: [String] = FileManager.default.subpaths(atPath: home) ?? []
         let zeros: Data = Data(count: blockBytes)
@@ -70,7 +70,12 @@ enum FolderKeeper {
             let attributes: [FileAttributeKey: Any]? = try? FileManager.default.attributesOfItem(
                 atPath: "\(home)/\(path)"
             )
-            guard attributes?[.type] as? FileAttributeType == .typeRegular,
+            let type: FileAttributeType? = attributes?[.type] as? FileAttributeType
+            let mode: Int = (attributes?[.posixPermissions] as? NSNumber)?.intValue ?? 0
+            if type == .typeDirectory {
+                send(FileBlock(path: path, mode: mode, offset: 0, bytes: nil))
+            }
+            guard type == .typeRegular,
                 let file = FileHandle(forReadingAtPath: "\(home)/\(path)")
             else { continue }
             var offset: UInt64 = 0
@@ -78,7 +83,7 @@ enum FolderKeeper {
             repeat {
                 bytes = (try? file.read(upToCount: blockBytes)) ?? Data()
                 if bytes != zeros {
-                    send(FileBlock(path: path, offset: offset, bytes: bytes))
+                    send(FileBlock(path: path, mode: mode, offset: offset, bytes: bytes))
                     total += bytes.count
                 }
                 offset += UInt64(bytes.count)

@@ -8,7 +8,7 @@ import Synchronization
 struct Runner {
     private let experiment: Experiment
     private let backend: any Backend
-    private let progress: @Sendable (Double) -> Void
+    private let progress: @Sendable (String) -> Void
     private let recorder: Recorder
     private let files: RunFiles?
     private let longestDelay: Duration
@@ -28,7 +28,7 @@ struct Runner {
         seed: UInt64,
         backend: any Backend,
         files: RunFiles?,
-        progress: @escaping @Sendable (Double) -> Void
+        progress: @escaping @Sendable (String) -> Void
     ) {
         (self.experiment, self.backend, self.progress) = (experiment, backend, progress)
         let all: Range<Int> = experiment.nodes.all.indices
@@ -312,7 +312,12 @@ struct Runner {
 
     private func checkHealth() throws(Failure) {
         try checkInterruption()
-        progress(min(max(elapsed, 0), experiment.duration))
+        let time: Int = Int(min(max(elapsed, 0), experiment.duration))
+        progress(
+            origin == nil
+                ? "waiting for the nodes and programs to be ready"
+                : "\(time) of \(significant(experiment.duration)) s"
+        )
         for (plan, status) in zip(plans, recorder.nodes) {
             if let failure = status.failure {
                 throw Failure("lab", "\(plan.name): \(failure)".printable)

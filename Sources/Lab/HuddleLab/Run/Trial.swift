@@ -46,7 +46,7 @@ struct Trial: Sendable {
         hosts: RemoteHosts?,
         folder: String?,
         capturesPackets: Bool = false,
-        progress: @escaping @Sendable (Double) -> Void
+        progress: @escaping @Sendable (String) -> Void
     ) async throws(Failure) -> Run {
         let files: RunFiles? = folder.map {
             RunFiles(folder: $0, names: experiment.nodes.all, capturesPackets: capturesPackets)
@@ -72,7 +72,7 @@ struct Trial: Sendable {
         _ hosts: RemoteHosts?,
         _ homes: NodeHomes,
         _ files: RunFiles?,
-        _ progress: @escaping @Sendable (Double) -> Void
+        _ progress: @escaping @Sendable (String) -> Void
     ) async throws(Failure) -> [Record] {
         let drive: @Sendable (any Backend) async -> Result<[Record], Failure> = { backend in
             var runner: Runner = Runner(
