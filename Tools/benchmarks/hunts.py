@@ -1,4 +1,4 @@
-"""Measures how soon `huddle lab hunt` finds planted bugs, and that it finds none once they are fixed."""
+"""Measures how soon `huddle lab hunt` finds known bugs, and that it finds none in programs without them."""
 
 import json
 import os
@@ -13,7 +13,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 FOLDERS = {"counter": "Sources/Examples/Counter", "lock": "Tests/CommandTests/Hunts",
-           "reader": "Tests/CommandTests/Hunts"}
+           "reader": "Tests/CommandTests/Hunts", "redis": "Sources/Examples/LostWrites"}
 TRIES, SECONDS, FAULTS, RUNS = 5, 300, 3, 40
 
 
@@ -29,7 +29,7 @@ def hunt(huddle: str, file: Path, *options: str) -> tuple[Any, float]:
     return json.loads(done.stdout), time.monotonic() - start
 
 
-def finds_bug(huddle: str, file: Path) -> bool:
+def finds_bug(huddle: str, file: Path, faults: int) -> bool:
     times, sizes = [], []
     for _ in range(TRIES):
         summary, seconds = hunt(huddle, file, "--for", f"{SECONDS}s")
@@ -40,21 +40,24 @@ def finds_bug(huddle: str, file: Path) -> bool:
         print(f"  {seconds:.0f} s, {summary['passedRuns']} runs passed; {finding}", flush=True)
     print(f"{file.stem}: found and shrunk in {len(times)} of {TRIES} tries, median"
           f" {statistics.median(times or [0]):.0f} s, at most {max(times, default=0):.0f} s; faults {sizes}")
-    return sum(size <= FAULTS for size in sizes) >= TRIES - 1
+    return sum(size <= faults for size in sizes) >= TRIES - 1
 
 
-def passes_when_fixed(huddle: str, file: Path) -> bool:
-    file.write_text(file.read_text().replace(f'"{file.stem}.py"]', f'"{file.stem}.py", "--fixed"]'))
-    summary, seconds = hunt(huddle, file, "--runs", str(RUNS))
-    print(f"{file.stem}, corrected: {summary['passedRuns']} runs passed and {summary['invalidRuns']} were"
-          f" invalid, in {seconds:.0f} s; finding: {summary.get('finding')}", flush=True)
-    return bool(summary["passedRuns"] == RUNS)
+def passes(huddle: str, file: Path, runs: int) -> bool:
+    summary, seconds = hunt(huddle, file, "--runs", str(runs))
+    print(f"{file.stem}, without the bug: {summary['passedRuns']} runs passed and {summary['invalidRuns']}"
+          f" were invalid, in {seconds:.0f} s; finding: {summary.get('finding')}", flush=True)
+    return bool(summary["passedRuns"] == runs)
 
 
 def measure(huddle: str, name: str) -> bool:
     with tempfile.TemporaryDirectory() as folder:
         file = Path(shutil.copytree(ROOT / FOLDERS[name], f"{folder}/{name}"), f"{name}.json5")
-        return all([finds_bug(huddle, file), passes_when_fixed(huddle, file)])
+        if name == "redis":
+            return all([finds_bug(huddle, file, 2), passes(huddle, file.with_stem("etcd"), 20)])
+        is_found = finds_bug(huddle, file, FAULTS)
+        file.write_text(file.read_text().replace(f'"{name}.py"]', f'"{name}.py", "--fixed"]'))
+        return passes(huddle, file, RUNS) and is_found
 
 
 if __name__ == "__main__":

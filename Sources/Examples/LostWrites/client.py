@@ -36,8 +36,7 @@ class Redis:
         return self._run("-h", host, "-p", port, *words)
 
     def _run(self, *words: str) -> list[str]:
-        command = ["redis-cli", "-e", *words]
-        return subprocess.run(command, capture_output=True, check=True, text=True, timeout=TIMEOUT).stdout.split()
+        return subprocess.check_output(["redis-cli", "-e", *words], text=True, timeout=TIMEOUT).split()
 
 
 class Etcd:
@@ -52,7 +51,8 @@ class Etcd:
 
     def _post(self, operation: str, **fields: str) -> Any:
         body = json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in fields.items()})
-        with urllib.request.urlopen(f"http://localhost:2379/v3/kv/{operation}", body.encode(), TIMEOUT) as reply:
+        url = f"http://localhost:2379/v3/kv/{operation}"
+        with urllib.request.urlopen(url, body.encode(), TIMEOUT) as reply:
             return json.load(reply)
 
 
