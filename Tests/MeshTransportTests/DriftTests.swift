@@ -66,6 +66,21 @@ struct DriftTests {
         #expect(script.drift.rate(smoothed: 20 * .millisecond) == 2 * 80 * 1200 / 0.02)
     }
 
+    @Test("a flow that the hosts limit keeps a queue for them only while it loses nothing")
+    func hostQueue() {
+        var script = Script.cruising(rtt: 0.001, rate: 1e9)
+        func target(afterLosing lost: Int) -> Double {
+            for _ in 0..<100 {
+                script.drift.size = 1e6
+                script.round(rtt: 0.001, rate: 1e9, lost: lost, packets: 64)
+            }
+            return script.drift.target
+        }
+        #expect(target(afterLosing: 0) > 0.003)
+        #expect(target(afterLosing: 2) < 0.001)
+        #expect(target(afterLosing: 0) > 0.003)
+    }
+
     @Test("nobody's window grows while the application has nothing to send")
     func applicationLimited() {
         var script = Script()

@@ -56,6 +56,8 @@ struct Drift: Sendable {
     private static let trickleBytes: Double = 6000
     /// Bytes per second above which the hosts limit a flow rather than the link.
     private static let hostLimitedRate: Double = 150e6
+    /// The share of lost packets from which such a flow keeps no extra queue.
+    private static let hostQueueLossLimit: Double = 0.001
     /// More than any link of ours holds; bounds the memory of sent packets.
     static let maximumBytes = 256 << 20
 
@@ -93,6 +95,8 @@ struct Drift: Sendable {
     var ceiling = Double.infinity
     /// The share of packets lost, averaged over about 64.
     var loss = 0.0
+    /// The same, averaged over about 16 rounds.
+    private var lossTrend: Double = 0
 
     // Start.
     var bestRate = 0.0
@@ -167,16 +171,21 @@ struct Drift: Sendable {
     func target(ofPackets packets: Double) -> Double {
         let root = packets.squareRoot().squareRoot()
         return (0.3 / root * max(baseTime, 0.005) + 0.8 * delays.jitter + packetTime) * share
-            + delays.noiseAllowance + noiseMargin + hostAllowance
+            + extraQueue
     }
 
-    /// Above the rate of gigabit Ethernet, the hosts are the bottleneck, and need a queue to work in parallel.
+    /// What the target allows for noise, and for hosts that are the bottleneck.
+    ///
+    /// Above the rate of gigabit Ethernet, the hosts need a queue to work in parallel. Under loss that
+    /// queue costs more than it gains, because all of it waits at the receiver for each retransmission.
     @inline(__always)
-    private var hostAllowance: Double {
+    private var extraQueue: Double {
+        let forNoise: Double = delays.noiseAllowance + noiseMargin
         guard bandwidth.value > Self.hostLimitedRate, size > Self.hostLimitedRate * smoothed else {
-            return 0
+            return forNoise
         }
-        return share < 1 ? 0.002 : 0.003
+        let forHosts: Double = share < 1 ? 0.002 : 0.003
+        return (forNoise + forHosts) * max(1 - lossTrend / Self.hostQueueLossLimit, 0)
     }
 
     /// Keeps the target of other traffic above that of the background class on a noisy path.
@@ -317,6 +326,7 @@ struct Drift: Sendable {
         if round.isFull, mode != .start, drain == nil {
             deficit.record(Double(window) / max(smoothed, 1e-6), now: now)
         }
+        lossTrend += (loss - lossTrend) / 16
         let delay: Double = roundDelay ?? 0
         let isQuiet = delay < baseTime / 8
         if isQuiet { quietTally.add(round.tally) }
