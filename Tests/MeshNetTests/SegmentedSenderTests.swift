@@ -56,6 +56,18 @@ struct SegmentedSenderTests {
         return sender
     }
 
+    @Test("a datagram that was filtered out of a batch ends a run, and is not sent")
+    func filtered() {
+        let batch = DatagramBatch((0..<4).map { [UInt8](repeating: $0, count: 100) }, to: Self.peer)
+        let kernel = Kernel()
+        _ = Self.run(
+            batch.filter { _, bytes in bytes.copied != Array(repeating: 2, count: 100) },
+            kernel
+        )
+        #expect(kernel.sent.map(\.offset) == [0, 300])
+        #expect(kernel.datagrams == [100, 100, 100])
+    }
+
     struct Row: CustomTestStringConvertible, Sendable {
         var sizes: [Int]
         var runs: [Int]

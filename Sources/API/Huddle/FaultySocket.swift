@@ -60,9 +60,8 @@ package final class FaultySocket {
 
     /// Sends the datagrams of `batch` that go to addresses, as the rules allow.
     func send(_ batch: DatagramBatch, now: Instant, owner: (SocketAddress) -> NodeID?) {
-        var passed: DatagramBatch = DatagramBatch()
-        for entry in batch.entries {
-            guard case .address(let address) = entry.destination else { continue }
+        let passed: DatagramBatch = batch.filter { entry, bytes in
+            guard case .address(let address) = entry.destination else { return false }
             let route: NetworkEmulator.Route = .init(
                 .outgoing,
                 address: address,
@@ -70,13 +69,9 @@ package final class FaultySocket {
                 node: owner(address),
                 standsAlone: entry.standsAlone
             )
-            let bytes: [UInt8] = batch.bytes(of: entry)
-            let deliveries: [Delivery]? = emulator.submit(bytes.raw, on: route, now: now)
-            capture(bytes.raw, peer: address, isOutgoing: true, deliveries: deliveries, now: now)
-            if NetworkEmulator.passesAtOnce(deliveries) {
-                passed.append(bytes, to: entry.destination, from: entry.source)
-                if entry.standsAlone { passed.isolateLast() }
-            }
+            let deliveries: [Delivery]? = emulator.submit(bytes, on: route, now: now)
+            capture(bytes, peer: address, isOutgoing: true, deliveries: deliveries, now: now)
+            return NetworkEmulator.passesAtOnce(deliveries)
         }
         port.send(passed)
     }

@@ -108,6 +108,18 @@ package struct DatagramBatch: Sendable {
         )
     }
 
+    /// Returns a batch of the selected datagrams, which shares this one's memory.
+    package func filter(_ isIncluded: (Entry, RawSpan) -> Bool) -> DatagramBatch {
+        var selection: DatagramBatch = self
+        selection.entries = []
+        let bytes: RawSpan = storage.raw
+        for entry in entries
+        where isIncluded(entry, bytes.extracting(entry.offset..<entry.offset + entry.byteCount)) {
+            selection.entries.append(entry)
+        }
+        return selection
+    }
+
     /// Keeps the last datagram from sharing a send.
     package mutating func isolateLast() {
         if !entries.isEmpty { entries[entries.count - 1].standsAlone = true }
