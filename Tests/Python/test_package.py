@@ -64,8 +64,10 @@ def test_members_and_faults(mesh):
 
 def test_partition_and_cut_set_the_same_rule(mesh):
     ada, bob = mesh.start("ada", "bob")
-    for block in ada.partition, ada.cut:
-        block(bob, seconds=600)
+    for block in (lambda: ada.partition(bob, seconds=600), lambda: ada.cut(bob, seconds=600),
+                  lambda: ada.request("fault.set", partition=["bob"], duration="600s"),
+                  lambda: ada.request("fault.set", cut=["bob"], duration="600s")):
+        block()
         rule, = ada.faults()
         assert (rule["peer"], rule["direction"], rule.get("conditions")) == ("bob", "both", None)
         assert rule["secondsLeft"] > 0

@@ -126,7 +126,7 @@ package enum RequestTable {
 
         case .setFault:
             .setFault(
-                cut: fields.texts("cut"),
+                cut: (fields.texts("partition") ?? []) + (fields.texts("cut") ?? []),
                 to: fields.texts("to"),
                 conditions: fields.text("conditions"),
                 direction: fields.text("direction"),

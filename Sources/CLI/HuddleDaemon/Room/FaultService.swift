@@ -23,7 +23,7 @@ actor FaultService: LoopActor {
         readsFiles: Bool,
         for client: Client
     ) async throws -> FaultList {
-        let cuts = try await peers(cut, field: "cut")
+        let cuts = try await peers(cut, field: "partition")
         let targets: [FaultPeer?] = to.isEmpty ? [nil] : try await peers(to, field: "to")
         let chosen: FaultDirection? = direction.flatMap(FaultDirection.init)
         guard direction == nil || chosen != nil else {
@@ -104,7 +104,7 @@ actor FaultService: LoopActor {
 
     private func peers(_ texts: [String], field: String) async throws -> [FaultPeer] {
         guard texts.count <= 256 else {
-            throw ControlFailure.request("'\(field)' of 'fault.set' must be an array of strings")
+            throw ControlFailure.request("'\(field)' of 'fault.set' takes at most 256 peers")
         }
         var peers: [FaultPeer] = []
         for text in texts {
