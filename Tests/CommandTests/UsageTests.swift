@@ -23,6 +23,20 @@ struct UsageTests {
         }
     }
 
+    @Test("the overview lists each command once, under the heading of its task")
+    func overview() throws {
+        let sections = try Program.run(["--help"]).output.components(separatedBy: "\n\n")
+            .map { $0.split(separator: "\n") }.filter { $0[0].hasSuffix(":") }
+        let names = Dictionary(
+            uniqueKeysWithValues: sections.map { lines in
+                (String(lines[0]), lines.dropFirst().map { String($0.split(separator: " ")[0]) })
+            }
+        )
+        #expect(names.values.joined().sorted() == commandTable.map(\.name).sorted())
+        #expect(names["get started:"] == ["demo", "help"])
+        #expect(names["measure and test:"]?.contains("lab") == true)
+    }
+
     @Test("the version is followed by the commit and the protocol version")
     func version() throws {
         let outcome = try Program.run(["--version"])

@@ -45,6 +45,15 @@ struct OptionSpecification: Sendable {
     }
 }
 
+/// The headings of `huddle --help`, in their order.
+enum CommandGroup: String, CaseIterable, Sendable {
+    case start = "get started"
+    case room = "run a node and its room"
+    case sharing = "share messages, files and values"
+    case activities = "watch and play together"
+    case testing = "measure and test"
+}
+
 /// One command of `huddle`, as the table describes it; usage, help and parsing come from here.
 struct CommandSpecification: Sendable {
     /// What runs the command; its result is the exit code.
@@ -52,6 +61,8 @@ struct CommandSpecification: Sendable {
 
     /// The word that names the command.
     var name: String
+    /// The task under which `huddle --help` lists it.
+    var group: CommandGroup
     /// The operands in usage texts, such as `CODE|LINK`.
     var operands = ""
     /// What the command does, in half a line.

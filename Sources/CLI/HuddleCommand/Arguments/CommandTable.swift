@@ -4,6 +4,7 @@
 let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "demo",
+        group: .start,
         summary: "run a five-node demonstration on this machine",
         discussion: [
             "Starts five node processes on loopback, then demonstrates and checks joining, "
@@ -22,6 +23,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "watch",
+        group: .activities,
         operands: "[FILE|DIR|URL]...",
         summary: "play video or audio in sync with others",
         discussion: [
@@ -85,6 +87,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "web",
+        group: .activities,
         summary: "show the room in a browser, and let in guests who have only a browser",
         discussion: [
             "Prints a private link for this machine, and serves until it is stopped. The page shows the "
@@ -104,6 +107,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "up",
+        group: .room,
         summary: "start a node, and create or resume a room",
         discussion: [
             "The node runs until Ctrl-C or 'huddle down'. Without --room, it resumes the "
@@ -180,6 +184,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "invite",
+        group: .room,
         summary: "create, list or revoke invitations",
         discussion: [
             "The code and the link are one invitation. It ends after its uses or its time, after "
@@ -204,6 +209,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "join",
+        group: .room,
         operands: "CODE|LINK",
         summary: "join a room with an invitation code or link",
         discussion: [
@@ -228,18 +234,21 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "status",
+        group: .room,
         summary: "show the node, its room, members and sessions",
         options: [jsonOption],
         body: StatusCommand.run
     ),
     CommandSpecification(
         name: "peers",
+        group: .room,
         summary: "show each peer's address, round-trip time and loss",
         options: [jsonOption],
         body: PeersCommand.run
     ),
     CommandSpecification(
         name: "doctor",
+        group: .room,
         summary: "check the network and the node, and suggest fixes",
         discussion: [
             "Checks interfaces, multicast, the firewall, socket buffers, versions and the path to "
@@ -250,12 +259,14 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "sessions",
+        group: .activities,
         summary: "list the room's sessions and their participants",
         options: [jsonOption],
         body: SessionsCommand.run
     ),
     CommandSpecification(
         name: "start",
+        group: .activities,
         operands: "IDENTIFIER [KEY=VALUE...]",
         summary: "start a SharePlay activity",
         discussion: [
@@ -278,6 +289,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "open",
+        group: .activities,
         operands: "[SESSION]",
         summary: "open an activity's fallback URL in the browser",
         discussion: [
@@ -293,6 +305,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "notices",
+        group: .activities,
         operands: "[accept|decline [NUMBER]]",
         summary: "list notices, or answer an invitation to an activity",
         discussion: [
@@ -307,6 +320,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "chat",
+        group: .sharing,
         operands: "[TEXT]",
         summary: "send a message to the room, or chat interactively",
         discussion: [
@@ -325,6 +339,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "publish",
+        group: .sharing,
         operands: "CHANNEL [TEXT]",
         summary: "send messages to the subscribers of a channel",
         discussion: [
@@ -347,6 +362,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "subscribe",
+        group: .sharing,
         operands: "CHANNEL",
         summary: "print the messages that other members send on a channel",
         discussion: [
@@ -372,6 +388,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "send",
+        group: .sharing,
         operands: "FILE|DIR...",
         summary: "send files and folders to the room",
         discussion: [
@@ -395,6 +412,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "files",
+        group: .sharing,
         operands: "[list|get|accept|decline|rm] [ID...]",
         summary: "list, receive, decline or withdraw files",
         discussion: [
@@ -418,6 +436,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "values",
+        group: .sharing,
         operands: "get|set|list|delete|watch|export|import|conflicts [WORD...]",
         summary: "read and write the room's shared values",
         discussion: [
@@ -473,6 +492,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "lock",
+        group: .sharing,
         operands: "NAME -- COMMAND...",
         summary: "run a command on one member at a time",
         discussion: [
@@ -507,6 +527,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "locks",
+        group: .sharing,
         summary: "list the holders of locks, and who is waiting",
         examples: ["huddle locks"],
         options: [jsonOption],
@@ -514,6 +535,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "adopt",
+        group: .room,
         summary: "make this side of a partition the primary side",
         discussion: [
             "Use this when the missing members will not return, and this side is not "
@@ -526,6 +548,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "remove",
+        group: .room,
         operands: "MEMBER",
         summary: "remove a member and its programs from the room",
         discussion: [
@@ -543,18 +566,21 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "leave",
+        group: .room,
         summary: "leave the room permanently; the node keeps running",
         options: [jsonOption],
         body: LeaveCommand.run
     ),
     CommandSpecification(
         name: "down",
+        group: .room,
         summary: "stop the node; 'huddle up' resumes its room",
         options: [jsonOption],
         body: DownCommand.run
     ),
     CommandSpecification(
         name: "fault",
+        group: .testing,
         operands: "set|remove|clear|list [TEXT|NUMBER]",
         summary: "inject loss, delay or partitions into the running node",
         discussion: [
@@ -589,6 +615,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "ping",
+        group: .testing,
         operands: "PEER",
         summary: "measure round-trip time and loss to a member",
         discussion: [
@@ -611,6 +638,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "perf",
+        group: .testing,
         operands: "PEER",
         summary: "measure goodput and latency under load to a member",
         discussion: [
@@ -630,12 +658,14 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "top",
+        group: .testing,
         summary: "show peers, rates, the leader and faults every second",
         options: [.value("--count", "N", "exit after this many updates")],
         body: TopCommand.run
     ),
     CommandSpecification(
         name: "lab",
+        group: .testing,
         operands: "sweep|new|check|run|hunt|diff|relay [PATH...]",
         summary: "run latency and loss experiments",
         discussion: [
@@ -704,6 +734,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "keys",
+        group: .room,
         operands: "[new|path|verify FINGERPRINT]",
         summary: "show, create or verify identity keys",
         discussion: [
@@ -719,6 +750,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "sim",
+        group: .testing,
         summary: "run deterministic fault-injection simulations",
         discussion: [
             "Runs the protocol in virtual time and checks its invariants. The same seed "
@@ -773,6 +805,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "bench",
+        group: .testing,
         operands: "BENCHMARK",
         summary: "run a benchmark",
         discussion: [
@@ -832,6 +865,7 @@ let commandTable: [CommandSpecification] = [
     ),
     CommandSpecification(
         name: "help",
+        group: .start,
         operands: "[COMMAND]",
         summary: "list the commands, or describe one",
         operandCount: 0...1,

@@ -1,3 +1,5 @@
+import HuddleConsole
+
 /// The texts of help, all made from the table of commands.
 enum Usage {
     /// The version that `--version` and the control socket tell.
@@ -13,13 +15,18 @@ enum Usage {
 
     /// What `huddle help` prints.
     static func overview(_ commands: [CommandSpecification]) -> String {
-        let lines = commands.map { ($0.name, $0.summary) }
+        let width: Int = commands.map(\.name.count).max() ?? 0
+        let sections: [String] = CommandGroup.allCases.map { group in
+            let members: [CommandSpecification] = commands.filter { $0.group == group }
+            return "\(group.rawValue):\n"
+                + table(members.map { ($0.name.padded(width), $0.summary) })
+        }
         return """
             Huddle: \(tagline).
 
             usage: huddle COMMAND [OPTION...]
 
-            \(table(lines))
+            \(sections.joined(separator: "\n\n"))
 
             \(wrapped(conventions))
 
