@@ -93,6 +93,8 @@ struct RollingUpgradeTests {
         let before = try room[1].shell(files)
         let start = try room[1].run("up", "--loopback", "--detach")
         #expect(start.code == 2 && start.errors.contains("the room needs Huddle 1.2 or later"))
+        let stopped = try room[1].run("status")
+        #expect(stopped.code == 4 && stopped.errors.contains("needs Huddle 1.2 or later"))
         #expect(try room[1].shell(files) == before)
 
         let guest = try Home()
@@ -100,6 +102,8 @@ struct RollingUpgradeTests {
         _ = try guest.up("--no-room")
         let join = try guest.run("join", try room.link())
         #expect(join.code == 1 && join.errors.contains("the room needs Huddle 1.2 or later"))
+        #expect(try guest.shell("huddle status").contains("needs Huddle 1.2 or later; upgrade"))
+        #expect(try guest.run("status", "--json").json["requiredVersion"] as? String == "1.2")
 
         try room[0].shell("huddle down")
         try upgrade(room[1], name: names[1])

@@ -43,6 +43,11 @@ extension Node {
         if case .left(let exit) = lifeCycle.phase { exit } else { nil }
     }
 
+    /// The feature level that keeps this node out of the room that it was in, or tried to enter, last.
+    package var requiredLevel: FeatureLevel? {
+        if case .outdated(let level)? = roomExit { level } else { lackedLevel }
+    }
+
     /// Whether a member is there.
     ///
     /// A node that is suspended, recovering or unable to write installs no view, so its state does

@@ -3,6 +3,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import MeshStore
+import MeshWire
 
 /// Where the node's control socket is, and whether a node listens there.
 enum ControlSocketPath {
@@ -43,9 +44,18 @@ extension Invocation {
             return try ControlClient(path: path, checkInterruption: Signals.check)
         } catch {
             guard error.code == "notRunning", let places = Places.ofUser,
-                path == places.controlSocket,
-                let process = InstanceLock.holder(keyFile: places.keyFile)
+                path == places.controlSocket
             else { throw error }
+            guard let process = InstanceLock.holder(keyFile: places.keyFile) else {
+                guard let level = places.requiredLevel else { throw error }
+                let (reason, fix) = Status.upgradeWarning(level.version)
+                throw Failure(
+                    error.code,
+                    "\(error.message): \(reason)",
+                    hint: fix,
+                    exit: error.exit
+                )
+            }
             // A node restores its socket within a second, if the runtime folder exists.
             for _ in 0..<15 {
                 usleep(100_000)

@@ -199,6 +199,7 @@ extension Node {
                 storage.record = nil
             }
         }
+        lackedLevel = if case .joinFailed(_, .outdated(let level))? = event { level } else { nil }
         if case .joined? = event, stay.view?.isUsable == true { await waitForSharedSession() }
         return event
     }

@@ -157,10 +157,13 @@ package struct Status: Codable, Sendable {
     package var slowSubscribers: [SlowSubscriber]?
     /// How the paths begin of a stored room with other members, which a new room of its name has replaced.
     package var replacedRoom: String?
+    /// The version that the node's room needs, such as "1.2", if this one is too old for it.
+    package var requiredVersion: String?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {
         let candidates: [(message: String, fix: String)?] = [
+            requiredVersion.map(Self.upgradeWarning),
             storeFailure.map(Self.warning(storeFailure:)),
             replacedRoom.map(Self.warning(replacedRoom:)),
             isStale == true ? Self.staleWarning : nil,
@@ -193,6 +196,14 @@ package struct Status: Codable, Sendable {
         (
             "this room has replaced a stored room of the same name that has other members, so both grant the same locks",
             "to go back, run 'huddle leave', 'huddle down' and 'huddle up --resume --room NAME'; to keep this room, delete \(stem).*"
+        )
+    }
+
+    package static func upgradeWarning(_ requiredVersion: String) -> (message: String, fix: String)
+    {
+        (
+            "this version is too old for the room, which needs Huddle \(requiredVersion) or later",
+            "upgrade Huddle on this machine, and start the node again"
         )
     }
 

@@ -85,7 +85,8 @@ struct StatusService: Sendable {
             leftRoom: rooms.leftRoom,
             offers: files.waitingOffers(),
             slowSubscribers: slow.isEmpty ? nil : slow,
-            replacedRoom: node.replacedRoomFiles
+            replacedRoom: node.replacedRoomFiles,
+            requiredVersion: node.requiredLevel?.version
         )
     }
 
