@@ -164,6 +164,17 @@ class FilmTests(Case):
                 host.say(f"seek {seek}")
             guest.wait(f"{playing} && video.currentTime > {start} && video.currentTime < {end} && {sign}")
 
+    def test_the_sound_plays_when_the_only_frame_is_stored_at_the_end(self):
+        # The encoder holds the frame back until the input ends, so every seek lands near the end.
+        film = self.world.film("a.mkv", "-vf", "trim=end_frame=1", "-c:a", "ac3", seconds=150)
+        host, guest = self.share(film)
+        guest.wait("video.readyState > 0")
+        host.say("play")
+        playing = f"!video.paused && !video.seeking && video.readyState > 2 && Math.abs({PITCH} - 440) < 60"
+        guest.wait(f"{playing} && video.currentTime > 5 && video.currentTime < 60")
+        host.say("seek 80")
+        guest.wait(f"{playing} && video.currentTime > 81 && video.currentTime < 135")
+
     def test_a_busy_host_says_so_and_catches_up(self):
         tools = self.world.folder / "busy"
         tools.mkdir()

@@ -18,6 +18,8 @@ struct Conversion {
     private static let reach: Double = 5
     /// A key frame is shown up to this much later than it is decoded.
     private static let reorderDelay: Double = 0.3
+    /// Seeks are repeated from earlier positions until they begin this much before the target.
+    private static let marginLimit: Double = 30
 
     let id: String = randomToken()
     let recipe: Recipe
@@ -80,13 +82,26 @@ struct Conversion {
     }
 
     /// In a container without an index, a seek lands after the key frame that the target needs.
+    ///
+    /// So does every seek if the picture's last key frame is stored behind later sound. The sound alone is
+    /// then decoded from the start of the film.
     private mutating func seekEarlierIfMissed() throws(Failure) {
-        guard first == 0, margin < min(target, 30), isFinished || end > target,
+        let isExhausted: Bool = margin >= Self.marginLimit
+        guard first == 0, margin < target, !isExhausted || recipe.video == .none,
+            isFinished || end > target,
             !fragments.contains(where: { $0.isKey && position(of: $0) <= target })
         else { return }
-        margin = max(margin * 3, 4)
-        tool = try Self.start(recipe, at: target - margin, of: url, probe: probe)
-        (parser, fragments, isFinished) = (FragmentParser(), [], false)
+        margin = isExhausted ? target : max(margin * 3, 4)
+        tool = try Self.start(
+            recipe,
+            at: target - margin,
+            soundFrom: isExhausted ? target - Self.reorderDelay : nil,
+            of: url,
+            probe: probe
+        )
+        parser = FragmentParser()
+        fragments = []
+        isFinished = false
     }
 
     private func key(before wanted: Double) -> Int? {
@@ -100,6 +115,7 @@ struct Conversion {
     private static func start(
         _ recipe: Recipe,
         at position: Double,
+        soundFrom soundStart: Double? = nil,
         of url: String,
         probe: FilmProbe
     ) throws(Failure) -> Tool {
@@ -114,9 +130,11 @@ struct Conversion {
                 + "-enc_time_base:v 1:\(FragmentParser.timescale) "
         }
         if let audio = recipe.audio {
+            let trim: String =
+                soundStart.map { "atrim=start=\(decimals($0 + probe.origin, 3))," } ?? ""
             options +=
                 "-map 0:\(audio) -c:a aac -aac_coder fast -b:a 192k -ac 2 "
-                + "-ar \(FragmentParser.timescale) -af aresample=async=1 "
+                + "-ar \(FragmentParser.timescale) -af \(trim)aresample=async=1 "
         }
         options +=
             "-map_chapters -1 -map_metadata -1 -strict experimental -avoid_negative_ts disabled "
