@@ -8,42 +8,68 @@ import Testing
         + ["README.md"].filter { !SourceTree.text($0).isEmpty }
         + SourceTree.paths(under: "Tools") { $0 == "md" }
 
-    @Test("every relative link of a document leads to a file") func relativeLinks() {
+    static let manual = "Sources/API/Huddle/Huddle.docc"
+
+    /// The anchors that GitHub gives a document's headings.
+    static func anchors(in text: String) -> [String] {
+        text.split(separator: "\n").filter { $0.hasPrefix("#") }.map { line in
+            line.drop { $0 == "#" || $0 == " " }.lowercased()
+                .filter { $0.isLetter || $0.isNumber || " -_".contains($0) }.replacing(
+                    " ",
+                    with: "-"
+                )
+        }
+    }
+
+    /// Returns the links in a document's text that a Markdown viewer cannot follow.
+    static func deadLinks(in text: String, of path: String) -> [String] {
+        let folder = path.components(separatedBy: "/").dropLast()
+        let links = text.matches(of: /\]\(([^)\s]+)\)/).map { String($0.1) }
+        return text.matches(of: /<doc:[A-Z][^>]*>/).map { String($0.0) }
+            + links.filter { link in
+                guard !link.contains(/^(https?|mailto):/) else { return false }
+                let parts = link.components(separatedBy: "#")
+                // Only the manual's own folder is installed.
+                if path.hasPrefix(manual), parts[0].contains("/") { return true }
+                let target = parts[0].isEmpty ? path : (folder + [parts[0]]).joined(separator: "/")
+                let file = SourceTree.root.appending(path: target).path
+                guard FileManager.default.fileExists(atPath: file) else { return true }
+                return parts.count > 1 && !anchors(in: prose(of: target)).contains(parts[1])
+            }
+    }
+
+    @Test("every link of a document leads to a file and a heading") func relativeLinks() {
         for path in Self.documents {
-            let folder = SourceTree.root.appending(path: path).deletingLastPathComponent()
-            for match in Self.prose(of: path).matches(of: /\]\(([^)\s]+)\)/) {
-                let target = match.1.split(separator: "#", omittingEmptySubsequences: false)[0]
-                guard !target.isEmpty, !target.contains(/^[a-z]+:/) else { continue }
-                let file = folder.appending(path: String(target)).standardizedFileURL.path
-                #expect(FileManager.default.fileExists(atPath: file), "\(path) links \(target)")
-            }
+            #expect(Self.deadLinks(in: Self.prose(of: path), of: path) == [], "\(path)")
         }
     }
 
-    @Test("every article that a document names is there") func articleLinks() {
-        let names = Set(
-            Self.articles.map { path in
-                let name = path.components(separatedBy: "/").last ?? ""
-                return name.components(separatedBy: ".").first ?? ""
-            }
+    @Test("links that only DocC or only a clone can follow count as dead") func findsDeadLinks() {
+        let dead = ["Nothing.md", "Locks.md#nothing", "#nothing", "../Node.swift"]
+        let text = (dead + ["Locks.md#presence", "#overview", "room.png"]).map { "[a](\($0))" }
+        let found = Self.deadLinks(
+            in: "<doc:Locks> \(text.joined())",
+            of: "\(Self.manual)/Locks.md"
         )
-        let files =
-            Self.articles.map { ($0, Self.prose(of: $0)) }
-            + SourceTree.sources.map { ($0.path, $0.lines.joined(separator: "\n")) }
-        for (path, text) in files where text.holds("<doc:") {
-            for match in text.matches(of: /<doc:([^>#]+)[^>]*>/) {
-                let name = match.1.components(separatedBy: "/").last ?? ""
-                #expect(names.contains(name), "\(path) names \(match.1)")
+        #expect(found == ["<doc:Locks>"] + dead)
+    }
+
+    @Test("every article that a comment names is there") func articleLinks() {
+        for file in SourceTree.sources {
+            for line in file.lines where line.holds("<doc:") {
+                for match in line.matches(of: /<doc:([^>#]+)[^>]*>/) {
+                    #expect(Self.articles.contains("\(Self.manual)/\(match.1).md"), "\(file.path)")
+                }
             }
         }
     }
 
-    @Test("every article is reached from the front page") func orphans() {
-        let texts = Self.articles.map { Self.prose(of: $0) }.joined()
-        for path in Self.articles {
-            let name = path.components(separatedBy: "/").last?.components(separatedBy: ".").first
-            guard let name, name != "Huddle" else { continue }
-            #expect(texts.contains("doc:\(name)>"), "nobody links \(path)")
+    @Test("every article is reached from the front page and from the README") func orphans() {
+        let front = "\(Self.manual)/Huddle.md"
+        for path in Self.articles where path.hasPrefix(Self.manual) && path != front {
+            let name = path.dropFirst(Self.manual.count + 1)
+            #expect(Self.prose(of: front).contains("](\(name))"), "the front page lacks \(name)")
+            #expect(Self.prose(of: "README.md").contains("](\(path))"), "the README lacks \(name)")
         }
     }
 
