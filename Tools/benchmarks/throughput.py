@@ -43,7 +43,7 @@ def measure_round(huddle: str, enet: str) -> dict[str, float]:
 
 
 def main(huddle: str, enet: str) -> None:
-    """Prints the medians of each row, and the range of its ratios."""
+    """Prints the medians of each row, their ratio, and the range of the ratios in single rounds."""
     rounds = [measure_round(huddle, enet) for _ in range(ROUNDS)]
     print(f"{'MB/s, unless noted':<44}{'Huddle':>8}{'Baseline':>10}{'Ratio':>7}  Range")
     for label, name, baseline in ROWS:
@@ -52,7 +52,7 @@ def main(huddle: str, enet: str) -> None:
             continue
         ours, theirs = (statistics.median(each[key] for each in rounds) for key in (name, baseline))
         ratios = [each[name] / each[baseline] for each in rounds]
-        print(f"{label:<44}{ours:>8.1f}{theirs:>10.1f}{statistics.median(ratios):>7.2f}"
+        print(f"{label:<44}{ours:>8.1f}{theirs:>10.1f}{ours / theirs:>7.2f}"
               f"  {min(ratios):.2f} to {max(ratios):.2f}")
 
 
