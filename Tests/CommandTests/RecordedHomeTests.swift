@@ -31,5 +31,17 @@ struct RecordedHomeTests {
             #expect(try home.run("values", "get", "door-code").code == 1)
         }
         try bob.shell("[ $(huddle lock job -- printenv HUDDLE_LOCK_TOKEN) -gt $(cat token) ]")
+        guard Recording.isVersion(version, atLeast: "1.1") else { return }
+        for home in [ada, bob] {
+            let list = try home.run("values", "list", "--local", "--json").json
+            let stock = (list["values"] as? [[String: Any]] ?? []).filter {
+                $0["key"] as? String == "stock/\($0["value"] as? String ?? "")"
+            }
+            #expect(stock.count == 1500)
+        }
+        try ada.shell("huddle status | grep -q 'ada .* server'")
+        try bob.shell("huddle down")
+        let twin = try bob.run("up", "--loopback", "--detach", "--resume", "--room", "attic")
+        #expect(twin.code == 2 && twin.errors.contains("has left the room 'attic'"))
     }
 }

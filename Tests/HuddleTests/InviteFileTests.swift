@@ -2,6 +2,7 @@ import MeshCrypto
 import MeshEngine
 import MeshTransport
 import MeshWire
+import TestSupport
 import Testing
 
 @testable import Huddle
@@ -45,6 +46,18 @@ struct InviteFileTests {
         #expect(try secondsLeft(boot: 2, uptime: 5, wall: 1030) == [70])
         #expect(try secondsLeft(boot: 1, uptime: 60, wall: 1030) == [70])
         #expect(try secondsLeft(boot: 2, uptime: 5, wall: 1100) == [])
+    }
+
+    @Test("the file of each released version is read, and written the same again")
+    func readsRecordedFiles() throws {
+        let files = try Recording.load("invites.txt", since: "1.1") { [("invites", file)] }
+        #expect(!files.isEmpty)
+        let saved = time(boot: 1, uptime: 50, wall: 1000)
+        for (_, bytes) in files.joined() {
+            let entries = try InviteFile.decode(bytes, secret: secret, at: saved)
+            #expect(entries.map(\.link.usesLeft) == [1000])
+            #expect(InviteFile.encode(entries, secret: secret, at: saved) == bytes)
+        }
     }
 
     @Test("a clock that is set back revives no link")

@@ -1,4 +1,5 @@
 import MeshWire
+import TestSupport
 import Testing
 
 @testable import MeshConsensus
@@ -39,6 +40,30 @@ struct LogMachineTests {
         #expect(save(in: &bench) == .refused(.upgradeNeeded(type: 0x105)))
         #expect(bench.apply(.declineHosting) == .refused(.upgradeNeeded(type: 0x103)))
         #expect(bench.room.snapshot() == before)
+    }
+
+    @Test("a released version's snapshot and merge patch with a state machine are read whole")
+    func readsRecordedMachines() throws {
+        let recordings = try Recording.load("machine.txt", since: "1.1") {
+            var winner = opened()
+            var loser = opened()
+            winner.apply(.declineHosting)
+            winner.apply(command(0, of: 1))
+            loser.apply(command(0, of: 2))
+            return [
+                ("snapshot", winner.room.snapshot()), ("patch", patch(of: loser, into: winner)),
+            ]
+        }
+        #expect(!recordings.isEmpty)
+        for items in recordings {
+            let snapshot = items[0].bytes
+            var bench = opened()
+            try bench.room.restore(from: snapshot.raw)
+            #expect(bench.room.snapshot() == snapshot)
+            #expect(bench.current?.participants.map(\.declinesHosting) == [true, false, false])
+            bench.room.merge(items[1].bytes, buried: [], at: bench.last)
+            #expect(bench.current?.log.entries.map { $0.stamp?.writer } == [1, 2])
+        }
     }
 
     @Test("a retry is ignored, and a gap is refused")

@@ -12,10 +12,19 @@ package enum Recording {
         get throws { try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted() }
     }
 
-    /// Returns the items of one file for each version.
+    /// Whether a version is `first` or a later one.
+    package static func isVersion(_ version: String, atLeast first: String) -> Bool {
+        version.compare(first, options: .numeric) != .orderedAscending
+    }
+
+    /// Returns the items of one file for each version, from the first that has its format.
     ///
     /// With `HUDDLE_RECORD=VERSION`, a file that this version lacks is first written from `record`.
-    package static func load(_ file: String, record: () throws -> [Item]) throws -> [[Item]] {
+    package static func load(
+        _ file: String,
+        since first: String = "1.0",
+        record: () throws -> [Item]
+    ) throws -> [[Item]] {
         if let version = ProcessInfo.processInfo.environment["HUDDLE_RECORD"] {
             let directory = folder.appending(path: version)
             let path = directory.appending(path: file)
@@ -28,7 +37,7 @@ package enum Recording {
                     .write(to: path, atomically: true, encoding: .utf8)
             }
         }
-        return try versions.map { version in
+        return try versions.filter { isVersion($0, atLeast: first) }.map { version in
             let text = try String(
                 contentsOf: folder.appending(path: "\(version)/\(file)"),
                 encoding: .utf8
