@@ -111,9 +111,10 @@ def compare(label: str, pairs: list[tuple[float, float]], baseline: str, target:
     """Prints the medians of paired results, and returns the median of their ratios."""
     ours, theirs = (statistics.median(column) for column in zip(*pairs))
     ratios = sorted(mine / other for mine, other in pairs)
-    print(f"{label}: {ours:,.0f}, {baseline} {theirs:,.0f}, ratio {ours / theirs:.2f} (in pairs {ratios[0]:.2f}"
-          f" to {ratios[-1]:.2f}, median {statistics.median(ratios):.2f}; {target})")
-    return statistics.median(ratios)
+    middle = statistics.median(ratios)
+    print(f"{label}: {ours:,.0f}, {baseline} {theirs:,.0f}, ratio {ours / theirs:.2f}"
+          f" (in pairs {ratios[0]:.2f} to {ratios[-1]:.2f}, median {middle:.2f}; {target})")
+    return middle
 
 
 def main(program: str) -> int:
