@@ -81,6 +81,21 @@ struct DriftTests {
         #expect(target(afterLosing: 0) > 0.003)
     }
 
+    @Test("such a flow allows for noise under light loss, but not under heavy loss")
+    func hostNoise() {
+        func target(afterLosing lost: Int) -> Double {
+            var script = Script.cruising(rtt: 0.001, rate: 1e9)
+            for round in 0..<100 {
+                script.drift.size = 1e6
+                let rtt = round.isMultiple(of: 2) ? 0.001 : 0.0012
+                script.round(rtt: rtt, rate: 1e9, lost: lost, packets: 64)
+            }
+            return script.drift.target
+        }
+        #expect(target(afterLosing: 1) > 0.0015)
+        #expect(target(afterLosing: 16) < 0.001)
+    }
+
     @Test("nobody's window grows while the application has nothing to send")
     func applicationLimited() {
         var script = Script()

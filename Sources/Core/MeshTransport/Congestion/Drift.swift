@@ -56,8 +56,10 @@ struct Drift: Sendable {
     private static let trickleBytes: Double = 6000
     /// Bytes per second above which the hosts limit a flow rather than the link.
     private static let hostLimitedRate: Double = 150e6
-    /// The share of lost packets from which such a flow keeps no extra queue.
+    /// The share of lost packets from which such a flow keeps no queue for the hosts.
     private static let hostQueueLossLimit: Double = 0.001
+    /// The share from which it makes no allowance for noise either.
+    private static let noiseQueueLossLimit: Double = 0.04
     /// More than any link of ours holds; bounds the memory of sent packets.
     static let maximumBytes = 256 << 20
 
@@ -178,6 +180,7 @@ struct Drift: Sendable {
     ///
     /// Above the rate of gigabit Ethernet, the hosts need a queue to work in parallel. Under loss that
     /// queue costs more than it gains, because all of it waits at the receiver for each retransmission.
+    /// The allowance for noise is smaller, and so pays up to a higher loss rate.
     @inline(__always)
     private var extraQueue: Double {
         let forNoise: Double = delays.noiseAllowance + noiseMargin
@@ -185,7 +188,8 @@ struct Drift: Sendable {
             return forNoise
         }
         let forHosts: Double = share < 1 ? 0.002 : 0.003
-        return (forNoise + forHosts) * max(1 - lossTrend / Self.hostQueueLossLimit, 0)
+        return forNoise * max(1 - lossTrend / Self.noiseQueueLossLimit, 0)
+            + forHosts * max(1 - lossTrend / Self.hostQueueLossLimit, 0)
     }
 
     /// Keeps the target of other traffic above that of the background class on a noisy path.
