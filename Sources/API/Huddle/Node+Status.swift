@@ -45,7 +45,7 @@ extension Node {
 
     /// The feature level that keeps this node out of the room that it was in, or tried to enter, last.
     package var requiredLevel: FeatureLevel? {
-        if case .outdated(let level)? = roomExit { level } else { lackedLevel }
+        if case .outdated(let level)? = roomExit { level } else { stay.lackedLevel }
     }
 
     /// Whether a member is there.

@@ -36,8 +36,6 @@ public actor Node {
 
     var driver: NodeDriver
     var lifeCycle: LifeCycle = .settled(.none)
-    /// The feature level for whose lack the last attempt to enter a room has failed.
-    var lackedLevel: FeatureLevel?
     /// The running membership, or the next one while the node is in no room.
     var stay: Membership = Membership()
     nonisolated let memberships: MembershipCounter = MembershipCounter()

@@ -199,7 +199,8 @@ extension Node {
                 storage.record = nil
             }
         }
-        lackedLevel = if case .joinFailed(_, .outdated(let level))? = event { level } else { nil }
+        stay.lackedLevel =
+            if case .joinFailed(_, .outdated(let level))? = event { level } else { nil }
         if case .joined? = event, stay.view?.isUsable == true { await waitForSharedSession() }
         return event
     }
