@@ -193,6 +193,25 @@ struct LabEvidenceTests {
         #expect(try #require(Double(time)) > 3)
     }
 
+    @Test("the jobs of a program that is killed with its node do not count as failed")
+    func killedJobs() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try lab(
+            "run",
+            """
+            cat >jobs.sh <<'END'
+            set -m; for i in $(seq 100); do sleep 99 & done; \(Self.ready); wait
+            END
+            exec setsid -w bash jobs.sh 2>/dev/null
+            """,
+            in: home,
+            program: #"ready: true, from: "b""#,
+            keys: #"duration: "3s", timeline: [{ at: "1s", fault: "kill", node: "b" }]"#
+        )
+        #expect(outcome.code == 0, "\(outcome.output)\(outcome.errors)")
+    }
+
     @Test("shrinking keeps the first failure, its data and its logs")
     func firstFailure() throws {
         let home = try Home()

@@ -45,6 +45,13 @@ package struct Descendants: Sendable {
         } while stopped.count > count
     }
 
+    /// Kills all, which must be frozen.
+    ///
+    /// Children go first. The kernel would otherwise send SIGHUP to a stopped group that loses its parent.
+    package func killFrozen() {
+        for entry in find().reversed() { kill(entry.id, SIGKILL) }
+    }
+
     private func find() -> [Entry] {
         let names: [String] = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
         var children: [Int32: [Entry]] = Dictionary(

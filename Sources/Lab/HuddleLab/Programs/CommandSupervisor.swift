@@ -59,7 +59,7 @@ enum CommandSupervisor {
         descendants.freeze()
         isKilling.store(true, ordering: .releasing)
         while true {
-            descendants.send(SIGKILL)
+            descendants.killFrozen()
             usleep(2000)
         }
     }
