@@ -82,6 +82,8 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Whether the recovered state may lack something, so that the process has no vote of its own yet.
     package var isStale: Bool { core.context.log.isStale }
+    /// Whether the process keeps a branch that it has left, and whose merge has not committed.
+    package var hasPendingBranch: Bool { core.context.log.pendingBranch != nil }
     /// Whether the process has stepped aside, because its last write has failed or hangs.
     package var isHalted: Bool { core.context.log.isHalted }
 

@@ -326,12 +326,7 @@ package class SimulationRun<Process: MeshProcess> {
         let quiet: Instant = try awaitLeavers(since: healed)
         try advance(to: max(world.time, quiet + .milliseconds(500)))
         try converge(since: healed)
-        let view = core().first?.view?.epoch
-        let stability = options.seed % 16 == 0 ? Self.longStability : Self.stability
-        try advance(to: max(end, world.time + stability))
-        guard core().allSatisfy({ $0.view?.epoch == view }) else {
-            throw Violation(Convergence.stability, "view \(view ?? .zero) was replaced")
-        }
+        try checkStability()
         try finish()
         if let survivor = core().first?.life.node, let process = world.nodes[survivor].process {
             try finish(process)
@@ -340,6 +335,21 @@ package class SimulationRun<Process: MeshProcess> {
         report.figures.operations = history.count
         report.figures.searches = history.searches.made
         report.figures.undecided = history.searches.undecided
+    }
+
+    /// Checks that the view of a converged core stays as it is.
+    private func checkStability() throws(Violation) {
+        let before: [Observation] = core()
+        let view: Epoch? = before.first?.view?.epoch
+        let stability: Duration = options.seed % 16 == 0 ? Self.longStability : Self.stability
+        try advance(to: max(end, world.time + stability))
+        let after: [Observation] = core()
+        if after.allSatisfy({ $0.view?.epoch == view }) { return }
+        // A branch whose merge was dropped is offered again, and merging it takes another view.
+        guard after.count(where: \.hasPendingBranch) < before.count(where: \.hasPendingBranch)
+        else { throw Violation(Convergence.stability, "view \(view ?? .zero) was replaced") }
+        try converge(since: world.time)
+        try checkStability()
     }
 
     /// Returns when the heal and all leaves were over; until then, the view may change for a leaver.
