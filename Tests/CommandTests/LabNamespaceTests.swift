@@ -53,7 +53,7 @@ struct LabNamespaceTests {
             cat >p.sh <<'END'
             trap '' TERM
             test "$(id -u) $(hostname) $HUDDLE_NODES" = "$1 a a,b"; huddle values set key 1
-            ping -c 3 -i 0.2 -W 30 b; ping -c 1 -W 30 fd77::2; iperf3 -c b -n 500k -f k
+            ping -c 3 -i 0.2 -W 30 b; ping -c 1 -W 30 fd77::2; env --block-signal=TERM iperf3 -c b -n 500k -f k
             test "$(ls /sys/class/net | xargs)" = "eth0 lo"; test -z "$(ip route show default)"
             END
             user=$(id -u); become=(); [ $user != 0 ] || { user=7000; become=(setpriv --reuid=7000 --regid=7000 --clear-groups); }

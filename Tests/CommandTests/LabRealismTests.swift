@@ -72,7 +72,7 @@ struct LabRealismTests {
         defer { home.remove() }
         let output = try home.shell(
             """
-            echo 'kill -STOP $PPID; sleep 1; kill -CONT $PPID' >p.sh
+            echo 'node=$(ps -o ppid= $PPID); kill -STOP $node; sleep 1; kill -CONT $node' >p.sh
             echo '{ duration: "4s", nodes: 2, workload: [{ kind: "program", command: ["sh", "p.sh"], at: "1s", grace: "60s" }] }' >x.json5
             huddle lab run x.json5 --backend processes --allow-programs --out out
             grep -q '"warnings"' out/result.json; grep -q 'too busy' out/report.html

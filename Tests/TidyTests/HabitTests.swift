@@ -55,6 +55,7 @@ import Testing
         // Tools/mutants reads and checks its own files, and pytest collects its own.
         let collected = [
             "Tests/Mutants/", "Tests/Programs/", "Tests/Python/", "Tests/Rooms/", "Tests/Tools/",
+            "Tests/CrossCheck/test_",
         ]
         for path in fixtures where !collected.contains(where: path.hasPrefix) {
             let parts = path.components(separatedBy: "/")

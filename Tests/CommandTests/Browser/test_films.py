@@ -72,7 +72,8 @@ class FilmTests(Case):
         second.player.shows(0)
         until(lambda: "session films  ada, bob" in ada.run("status"), lambda: ada.run("status"))
         self.assertEqual(section(page, "room")["people"].count("ada"), 1)
-        self.assertEqual(len(section(page, "mesh")["people"]), 2)
+        mesh = section(page, "mesh", lambda value: len(value["people"]) > 1)
+        self.assertEqual(len(mesh["people"]), 2)
         first.stop()
         until(lambda: second.say("play") or not second.player.ask("get_property", "pause"), "bob to lead")
 
