@@ -210,6 +210,8 @@ struct ProvisioningTests {
             on ada down >&2
             cp -a /run/ada/.local/state /run/backup
             on ada up --detach >&2; on ada invite --close >&2; on ada down >&2
+            # A copy shows only if it is 250 ms younger than the last write that it holds.
+            sleep .3
             rm -r /run/ada/.local/state; cp -a /run/backup /run/ada/.local/state
             fails 0 'stored links have ended' on ada up --detach
             [ -z "$(uses ada)" ]
