@@ -30,8 +30,10 @@ extension RequestFields {
         request.wantsReceipts = flag("receipts") == true
         request.session = text("session") ?? "room"
         request.confirmation = mode == .unreliable ? .accepted : level ?? .delivered
-        (request.publication.mode, request.publication.waitsUntilRead) = (mode, level == .processed)
-        (request.publication.key, request.publication.isLatest) = (key, isLatest)
+        request.publication.mode = mode
+        request.publication.waitsUntilRead = level == .processed
+        request.publication.key = key
+        request.publication.isLatest = isLatest
         return request
     }
 
@@ -76,7 +78,8 @@ extension RequestFields {
     }
 
     mutating func channel() -> String {
-        let (name, limit): (String, Int) = (required("channel"), Publication.channelLimit)
+        let name: String = required("channel")
+        let limit: Int = Publication.channelLimit
         if name.utf8.count > limit || name.hasPrefix("huddle.") {
             let message: String =
                 "a channel's name has at most \(limit) bytes, and does not begin with 'huddle.'"

@@ -44,7 +44,8 @@ enum InviteFile {
 
     private static let head: [UInt8] = Array("huddle/1".utf8) + [3]
     private static let checkBytes: Int = 16
-    private static let (singleUse, temporary): (UInt8, UInt8) = (1, 2)
+    private static let singleUse: UInt8 = 1
+    private static let temporary: UInt8 = 2
 
     static func encode(
         _ entries: [LastingInvites.Entry],
