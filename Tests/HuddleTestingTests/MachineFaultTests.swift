@@ -50,6 +50,19 @@ struct MachineFaultTests {
         #expect(await room.rooms[0].members.map(\.isPresent) == [true, true, true])
     }
 
+    @Test("a call that waits for a paused node returns when the simulation ends")
+    func endDuringPause() async throws {
+        let call: Task<Bool, Never>
+        do {
+            let room = try await TestRoom(of: 2)
+            let node = room.members[1].node
+            room.members[1].pause(for: .seconds(60))
+            call = Task { await node.room != nil }
+            await room.advance(1)
+        }
+        #expect(await call.value == false)
+    }
+
     @Test("a cut drops one direction until it is healed")
     func cut() async throws {
         let room = try await TestRoom(of: 2)

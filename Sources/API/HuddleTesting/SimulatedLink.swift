@@ -10,8 +10,8 @@ final class SimulatedLink: SimulatedPort {
     }
 
     let index: Int
+    let loop: SimulatedLoop
     private let core: SimulationCore
-    private let loop: SimulatedLoop
     private let receiver: Mutex<Receiver> = Mutex(Receiver())
 
     init(index: Int, core: SimulationCore, loop: SimulatedLoop) {

@@ -302,6 +302,8 @@ final class SimulationCore: Sendable {
         add(
             .call {
                 body()
+                // No time passes from here on, so a pause would hold its backlog forever.
+                for link in self.state.withLock({ $0.links }) { link?.loop.resume() }
                 let sleepers = self.state.withLock { state in
                     state.isClosed = true
                     state.network.schedule.removeAll()
