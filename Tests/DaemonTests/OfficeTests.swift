@@ -164,6 +164,45 @@ struct OfficeTests {
         }
     }
 
+    @Test(
+        "a subscription outlasts a long sleep that ends while the server is down",
+        arguments: ["room", "news"]
+    )
+    func subscriptionWithoutQuorum(session: String) async throws {
+        try await Cluster.office(of: 3, servers: 1, policy: .majority(survivor: nil)) { cluster in
+            let publisher = try cluster.program(on: 1)
+            let subscriber = try cluster.program(on: 2)
+            var seen: [String] = []
+            subscriber.onEvent = { kind, _ in seen.append(kind) }
+            subscriber.onMessage = { seen.append(String(decoding: $0.payload, as: UTF8.self)) }
+            for program in [publisher, subscriber] {
+                try await cluster.ask(
+                    program,
+                    "messages.subscribe",
+                    ["channel": "c", "session": .string(session)]
+                )
+            }
+            cluster.machines[2].pause(for: .seconds(40))
+            try await cluster.run(for: .seconds(35))
+            // The server lasts until the laptop has heard that it was dropped, but not for its new join.
+            cluster.simulation.network.set(delay: .milliseconds(110))
+            try await cluster.run(for: .seconds(5))
+            let own = try #require(await cluster.machines[2].node?.room?.shared)
+            #expect(try await cluster.run(for: .seconds(10)) { !own.isJoined })
+            try await cluster.stop(0)
+            try await cluster.run(for: .seconds(20))
+            #expect(!own.isJoined)
+            try await cluster.start(0)
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "session": .string(session), "text": "back"]
+            )
+            try await cluster.run(for: .seconds(1))
+            #expect(seen == ["gap", "back"])
+        }
+    }
+
     @Test("after a power cut, a local read has the last value", arguments: 0...2)
     func powerCut(first: Int) async throws {
         try await Cluster.office(of: 3, policy: .majority(survivor: nil)) { cluster in

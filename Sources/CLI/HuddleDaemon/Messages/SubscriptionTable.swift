@@ -27,6 +27,7 @@ actor SubscriptionTable: LoopActor {
     private static let limit: Int = 64
     /// About so many bytes are written at a time.
     private static let chunkBytes: Int = 128 << 10
+    private static let retryInterval: Duration = .milliseconds(250)
 
     nonisolated let loop: EventLoop
     private let client: Client
@@ -127,6 +128,22 @@ actor SubscriptionTable: LoopActor {
         }
     }
 
+    /// Joins an interrupted session again, and waits while the room has no quorum for that.
+    private func reattach(
+        to source: MessageRequest.Source
+    ) async -> SessionService.Use<MessageFeed>? {
+        while !Task.isCancelled, (try? await sessions.find(source.session)) != nil {
+            do {
+                return try await attach(to: source)
+            } catch let error as HuddleError where [.suspended, .timedOut].contains(error.kind) {
+                await loop.sleep(for: Self.retryInterval)
+            } catch {
+                break
+            }
+        }
+        return nil
+    }
+
     /// Pushes messages until the subscription ends; it goes on if a partition has only interrupted the session.
     private func serve(_ number: Int, in first: Session) async {
         guard let entry = entries[number] else { return await sessions.leases.release(first) }
@@ -135,11 +152,9 @@ actor SubscriptionTable: LoopActor {
             let end: GroupSessionError? = await push(entry, in: session)
             await sessions.leases.release(session)
             if Task.isCancelled { return }
-            let source: MessageRequest.Source = entry.request
-            guard end?.isInterruption == true,
-                (try? await sessions.find(source.session)) != nil,
-                let use = try? await attach(to: source)
-            else { break }
+            guard end?.isInterruption == true, let use = await reattach(to: entry.request) else {
+                break
+            }
             let (next, feed): (Session, MessageFeed) = (use.session, use.reader)
             guard !Task.isCancelled else {
                 feed.close()
