@@ -28,9 +28,10 @@ SWIFT void unlock(SELF) {
 // An empty struct that is passed inout has no address, but the compiler reports a write to it.
 void __wrap___tsan_external_write(void *address, void *caller, void *tag) {
     uintptr_t region = (uintptr_t)address >> 40;
-    // Writable: the executable's data, the heap, stacks and mappings, as laid out on x86-64.
-    extern char __executable_start, __data_start;
-    if ((char *)address >= &__executable_start && (char *)address < &__data_start) return;
+    // No global variable is passed inout, so an address in the executable is left over in a register.
+    extern char __executable_start, _end;
+    if ((char *)address >= &__executable_start && (char *)address < &_end) return;
+    // The heap, stacks and mappings, as laid out on x86-64.
     if (region == 0x55 || region == 0x56 || region == 0x72 || region == 0x7e || region == 0x7f) {
         __real___tsan_external_write(address, caller, tag);
     }
