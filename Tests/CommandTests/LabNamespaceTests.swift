@@ -154,7 +154,7 @@ struct LabNamespaceTests {
         let home = try Home()
         defer { home.remove() }
         let faults =
-            #"{ at: "0s", fault: "partition", shape: "isolate:b" }, { at: "3s", fault: "kill", node: "a" }"#
+            #"{ at: "0s", fault: "partition", shape: "isolate:b" }, { at: "1.5s", fault: "kill", node: "a" }"#
         let outcome = try run(
             """
             duration: "6s", timeline: [\(isCut ? faults : "")], expect: \(Self.tcpExpectations), workload: [
