@@ -6,7 +6,10 @@ import Testing
 /// Swift's shared pool has only one thread for each core.
 struct SideBySide: SuiteTrait, TestTrait, TestScoping {
     /// More tests at a time would compete for the cores, and their nodes would time out.
-    fileprivate static let slotCount = 3 * ProcessInfo.processInfo.activeProcessorCount
+    fileprivate static let slotCount = testsPerCore * ProcessInfo.processInfo.activeProcessorCount
+    /// A sanitized node needs several times the processor time.
+    private static let testsPerCore =
+        ProcessInfo.processInfo.environment["TSAN_OPTIONS"] == nil ? 3 : 1
     private static let slots = Slots(count: slotCount)
 
     /// The number of slots that a test occupies.
