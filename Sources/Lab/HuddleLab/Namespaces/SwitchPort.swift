@@ -81,12 +81,17 @@ struct SwitchPort: Sendable {
     /// Drops the packets of exactly these senders, and returns what the earlier partitions have done.
     mutating func block(_ blockages: [Blockage]) -> [Record] {
         defer { links.block(blockages, in: &emulator.rules) }
-        return links.takeEffectiveFaults(in: emulator.rules).map { record(.blocked(fault: $0)) }
+        return takeEffectiveFaults()
     }
 
-    /// Ends the run, and returns what the links have done in it.
+    /// Returns what the links have done in the run. Partitions stay, because the hosts are still running.
     mutating func finish() -> [Record] {
-        block([]) + [record(links.report(of: emulator.rules)), record(links.programReport)]
+        takeEffectiveFaults()
+            + [record(links.report(of: emulator.rules)), record(links.programReport)]
+    }
+
+    private mutating func takeEffectiveFaults() -> [Record] {
+        links.takeEffectiveFaults(in: emulator.rules).map { record(.blocked(fault: $0)) }
     }
 
     private var nextChange: Instant? {
