@@ -62,6 +62,7 @@ extension EngineRun {
                 levels.noteReturn(of: life.node, invitedBy: inviter)
             }
         case .inviteUsed(let guest, _):
+            try Departures.check(inviter: world.nodes[life.node].process, life)
             removals.noteInvitation(of: guest, roster: world.nodes[life.node].process?.roster)
         case .invitedBack(let request, let granted):
             answer(request, event)

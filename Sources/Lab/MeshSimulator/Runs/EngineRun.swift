@@ -120,6 +120,18 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         try take(event, of: life)
     }
 
+    override func advance(to time: Instant) throws(Violation) {
+        while let step = world.step(until: time) { try check(step) }
+    }
+
+    override func check(_ step: Step) throws(Violation) {
+        try checkInline(step)
+        guard let index = step.node, outcasts.contains(index), !leavers.contains(index) else {
+            return
+        }
+        try Departures.check(staying: world.nodes[index].process, life(index))
+    }
+
     override func rejoin(_ index: Int) throws(Violation) {
         joining[index] = nil
         guard let record = records[index] else {
