@@ -3,7 +3,7 @@ import Testing
 
 @testable import HuddleLab
 
-@Suite("A port of the lab's switch")
+@Suite("A port of the lab's switch", .sideBySide)
 struct SwitchPortTests {
     @Test("a partition outlasts the final report, because the hosts still run then")
     func partitionAfterReport() throws {
