@@ -84,7 +84,7 @@ struct SwitchPort: Sendable {
         return takeEffectiveFaults()
     }
 
-    /// Returns what the links have done in the run. Partitions stay, because the hosts are still running.
+    /// Returns what the links have done in the run; partitions stay, because the hosts are still running.
     mutating func finish() -> [Record] {
         takeEffectiveFaults()
             + [record(links.report(of: emulator.rules)), record(links.programReport)]
