@@ -208,6 +208,16 @@ struct DriftTests {
         #expect(Double(smallest) <= 0.75 * script.drift.size + 1200)
     }
 
+    @Test("a drain to less than the minimum window ends, and the window grows again")
+    func drainBelowMinimum() {
+        var script = Script.cruising(rtt: 0.01, rate: 4e6)
+        script.drift.size = Double(2 * Script.packet)
+        script.drift.drain = Drift.Drain(window: 0.3 * script.drift.size)
+        for _ in 0..<30 { script.round(rtt: 0.01) }
+        #expect(script.drift.drain == nil)
+        #expect(script.drift.window > 20 * Script.packet)
+    }
+
     @Test("losses that a cut cures are congestion: the window stays below, and grows slowly above")
     func congestion() {
         var script = Script.cruising(rtt: 0.02, rate: 4e6)

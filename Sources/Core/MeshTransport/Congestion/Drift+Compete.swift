@@ -144,9 +144,8 @@ extension Drift {
             cruiseAgain()
             return beginDrain()
         }
-        if var look = rival.look {
-            if Double(sample.inFlight) <= look.window + packet { look.reached += 1 }
-            rival.look = look.reached >= 2 ? nil : look
+        if let look = rival.look {
+            rival.look = look.afterRound(inFlight: sample.inFlight, packet: packet)
         } else if now.seconds(since: rival.looked) >= 15 {
             beginLook()
         }

@@ -70,9 +70,8 @@ extension Drift {
     }
 
     private mutating func advanceDrain(_ sample: AckSample) {
-        guard var drain else { return }
-        if Double(sample.inFlight) <= drain.window + packet { drain.reached += 1 }
-        self.drain = drain.reached >= 2 ? nil : drain
+        guard let drain else { return }
+        self.drain = drain.afterRound(inFlight: sample.inFlight, packet: packet)
         if self.drain == nil {
             drained = now
             sinceDrain = 0

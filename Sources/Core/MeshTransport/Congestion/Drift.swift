@@ -32,6 +32,18 @@ struct Drift: Sendable {
         var window: Double
         /// Round ends at which so little was in flight.
         var reached = 0
+        var rounds: Int = 0
+
+        /// The minimum window and the fast lane's reserve can keep more in flight than a drain asks for.
+        static let longestRounds: Int = 8
+
+        /// Returns the drain that goes on after the end of a round, or `nil` if it is over.
+        func afterRound(inFlight: Int, packet: Double) -> Drain? {
+            var next: Drain = self
+            next.rounds += 1
+            if Double(inFlight) <= window + packet { next.reached += 1 }
+            return next.reached >= 2 || next.rounds >= Self.longestRounds ? nil : next
+        }
     }
 
     /// A cut whose effect is looked at.
