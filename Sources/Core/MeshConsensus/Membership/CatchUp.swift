@@ -41,6 +41,8 @@ struct CatchUp: Sendable {
     private var namesCheckpoints: Bool = true
     private var resendAt: Instant
     private var progressAt: Instant
+    /// When data last arrived from the source, which may be part of an entry that is still incomplete.
+    private var dataAt: Instant = .zero
 
     init(from source: ProcessID, target: Message.Install?, _ context: inout Context) {
         (self.source, self.target, resendAt, progressAt) = (
@@ -54,7 +56,9 @@ struct CatchUp: Sendable {
     /// Returns when to give up; soon before the first offer, because the source may be a joiner too.
     func expiry(_ context: Context) -> Instant {
         let timeout: Timeout = target != nil ? .installing : phase == .asking ? .offer : .learning
-        return progressAt + context.timeout(timeout, for: source)
+        // The data may also be something else, so it extends the wait only up to a limit.
+        let activeAt: Instant = min(max(progressAt, dataAt), progressAt + Timeout.longestInstall)
+        return activeAt + context.timeout(timeout, for: source)
     }
 
     func lacks(_ chunk: Message.Chunk) -> Bool {
@@ -74,7 +78,11 @@ struct CatchUp: Sendable {
         guard context.now >= resendAt else { return [] }
         switch phase {
         case .asking: ask(&context)
-        case .entries: return fetch(&context)
+        case .entries:
+            if context.peers[source.tag]?.detector.isQueued(now: context.now) == true {
+                dataAt = context.now
+            }
+            return fetch(&context)
         case .chunks: requestChunks(&context)
         case .pages:
             resendAt = context.now + context.timeout(.chunkResend, for: source)

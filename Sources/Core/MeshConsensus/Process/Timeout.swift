@@ -113,7 +113,7 @@ struct Timeout: Sendable {
     static let viewCommit: Timeout = Timeout(1000, slack: 2)
     /// How long a member may go without progress before it has installed the view.
     static let memberInstall: Timeout = Timeout(4000, slack: 2)
-    /// The most that a large INSTALL adds to that.
+    /// The most that a large INSTALL adds to that, and a large entry to a catch-up's timeout.
     static let longestInstall: Duration = .seconds(55)
     static let longestHeartbeatGap: Duration = .milliseconds(150)
     static let silentResend: Duration = .milliseconds(20)
