@@ -11,6 +11,8 @@ import Testing
         var winner: Bench
         var loser: Bench
         var knowsBase = true
+        /// The winner's entries are all in epoch 1.
+        var losingEpoch = Epoch(counter: 2, proposer: Bench.c.tag)
 
         init(_ prepare: (inout Bench) -> Void = { _ in }) {
             var bench = Bench.joined()
@@ -47,7 +49,9 @@ import Testing
                     buried: [],
                     commands: commands.map {
                         .init(position: .zero, command: $0, result: nil)
-                    }
+                    },
+                    epoch: losingEpoch,
+                    winners: winner.room.members.filter(\.isPresent).map(\.process)
                 )
             )
             // A replica that came by a snapshot takes the plan over alike.
@@ -64,7 +68,9 @@ import Testing
                     state: loser.room,
                     members: [Bench.c],
                     buried: [],
-                    commands: []
+                    commands: [],
+                    epoch: losingEpoch,
+                    winners: winner.room.members.filter(\.isPresent).map(\.process)
                 )
             )
             #expect(again.patch.isEmpty)
@@ -218,6 +224,22 @@ import Testing
         #expect(participant.isPresent)
         #expect(session.participants.count == 4)
         #expect(events == [.participantReturned(Bench.session, participant)])
+    }
+
+    @Test(
+        "an outdated losing view does not undo what its former member has joined since",
+        arguments: [true, false],
+        [true, false]
+    )
+    func joinedSince(hadJoinedBefore: Bool, isOutdated: Bool) throws {
+        var split = Split { if !hadJoinedBefore { $0.apply(.leave, by: Bench.c) } }
+        if isOutdated { split.losingEpoch = .zero }
+        split.winner.install([Bench.a, Bench.b, Bench.c])
+        split.winner.apply(.leave, by: Bench.c)
+        split.winner.apply(.join(nonce: 77), by: Bench.c)
+        let expected = (isOutdated ? split.winner : split.loser).current?.participant(of: Bench.c)
+        let merged = try split.merge().room.session(Bench.session)
+        #expect(merged?.participant(of: Bench.c)?.id == expected?.id)
     }
 
     @Test("who was removed on either side stays out, and who left on its own branch is gone")

@@ -252,7 +252,9 @@ struct BranchMerger {
                 buried: buried,
                 commands: planned.map(\.command),
                 repeated: RepeatFinder(branch, history: shared).repeats(in: log, of: ours),
-                history: shared
+                history: shared,
+                epoch: branch.epoch,
+                winners: (replica.view?.members ?? []).map(\.process)
             )
         )
         let taken: [LineageView] = branch.views.filter {

@@ -78,6 +78,10 @@ package struct LosingBranch: Sendable {
     package var repeated: [RepeatedCommand] = []
     /// Which entries of each branch the other contains.
     package var history: SharedHistory = SharedHistory()
+    /// The epoch of the losing view.
+    package var epoch: Epoch = .zero
+    /// The members of the winning view; a view that is out of date shares some with the other one.
+    package var winners: [ProcessID] = []
 
     /// A command that both branches have run.
     package struct RepeatedCommand: Sendable {

@@ -75,6 +75,35 @@ struct TicketOfficeTests {
         )
     }
 
+    @Test("a counter that opens while the former leader is paused stays open after the merge")
+    func openedDuringPause() async throws {
+        let schedule: [ScheduledFault] = [
+            .init(
+                kind: .pause,
+                start: .milliseconds(3158),
+                length: .milliseconds(1164),
+                nodes: [1]
+            ),
+            .init(
+                kind: .link,
+                start: .milliseconds(3641),
+                length: .milliseconds(725),
+                nodes: [0],
+                delay: .milliseconds(500)
+            ),
+            .init(
+                kind: .pause,
+                start: .milliseconds(4328),
+                length: .milliseconds(2580),
+                nodes: [2]
+            ),
+        ]
+        try await OfficeDay(.stateMachine, policy: .available, seed: 608_567_965, disks: 3).run(
+            machines: 4,
+            under: schedule
+        )
+    }
+
     @Test("a member that applies late entries while it asks to rejoin does not go on alone")
     func outdatedOffer() async throws {
         let schedule: [ScheduledFault] = [

@@ -7,7 +7,8 @@ import MeshWire
 /// Compares three states: where the branches parted, the winner's and the loser's. What only the
 /// loser changed is applied, what can be joined is joined, and the rest stays the winner's and is
 /// listed as a conflict. For a process of the losing view its own branch is the authority on where it
-/// takes part. Without the common state, ``RevisionComparison`` tells who changed what.
+/// takes part, unless it has joined in a later view of the winner's. Without the common state,
+/// ``RevisionComparison`` tells who changed what.
 /// Ephemeral values and locks are not compared: the winner's stay.
 struct RoomMerge: MergePlanner {
     let base: RoomState?
@@ -15,6 +16,8 @@ struct RoomMerge: MergePlanner {
     let theirs: RoomState
     /// The members of the losing view.
     let members: [ProcessID]
+    private let losingEpoch: Epoch
+    private let winners: [ProcessID]
     private let commands: [LosingBranch.BranchCommand]
     /// Those of the merged room, which has the higher of both levels.
     private let limits: StateLimits
@@ -29,6 +32,8 @@ struct RoomMerge: MergePlanner {
         self.ours = ours
         self.theirs = theirs
         members = branch.members.sorted()
+        losingEpoch = branch.epoch
+        winners = branch.winners
         commands = branch.commands
         revisions = RevisionComparison(history: branch.history)
         let level: FeatureLevel = max(ours.level, theirs.level)
@@ -67,6 +72,13 @@ struct RoomMerge: MergePlanner {
         !isTheirs(process) && ours.member(process)?.isPresent == true
     }
 
+    /// Returns whether a participant of the winner's joined after its process had left the losing view.
+    ///
+    /// A leader that was paused or cut off still lists the members that have gone on without it.
+    private func hasJoinedSince(_ participant: Participant) -> Bool {
+        winners.contains(participant.process) && participant.joinedAt.epoch > losingEpoch
+    }
+
     private mutating func mergeProfiles() {
         for member in theirs.members where isTheirs(member.process) {
             guard let mine = ours.member(member.process),
@@ -90,7 +102,8 @@ struct RoomMerge: MergePlanner {
             var changes: RoomPatch.Session = RoomPatch.Session(id: session.id)
             changes.left = session.participants
                 .filter {
-                    isTheirs($0.process) && (base == nil || before?.participant($0.id) != nil)
+                    isTheirs($0.process) && !hasJoinedSince($0)
+                        && (base == nil || before?.participant($0.id) != nil)
                 }
                 .map { .init(participant: $0.id, isRemoval: false) }
             let remains: Bool = changes.isEmpty || changes.left.count < session.participants.count
@@ -241,6 +254,7 @@ struct RoomMerge: MergePlanner {
     ) {
         for participant in session.participants where mine.participant(participant.id) == nil {
             guard ours.member(participant.process) != nil,
+                mine.participant(of: participant.process).map(hasJoinedSince) != true,
                 !mine.kicked.contains(participant.id),
                 !mine.bans.contains(theirs.owner(of: participant.process))
             else { continue }
@@ -256,7 +270,7 @@ struct RoomMerge: MergePlanner {
         for participant in mine.participants where session.participant(participant.id) == nil {
             if session.kicked.contains(participant.id) {
                 changes.left.append(.init(participant: participant.id, isRemoval: true))
-            } else if isTheirs(participant.process) {
+            } else if isTheirs(participant.process), !hasJoinedSince(participant) {
                 changes.left.append(.init(participant: participant.id, isRemoval: false))
             }
         }
