@@ -61,7 +61,7 @@ final class ConsensusScenario: ScenarioRun<ConsensusProcess> {
             reads[request] = key
             command = .read(request: request, isLocal ? .local : .linearizable)
         case .startSession, .joinSession, .leaveSession, .endSession, .takeLead, .giveLead,
-            .send, .requestState, .delete, .acknowledgeConflict:
+            .send, .requestState, .propose, .delete, .acknowledgeConflict:
             throw failure("this layer has no sessions; use `layer engine`")
         }
         try take(world.perform(command, on: index))

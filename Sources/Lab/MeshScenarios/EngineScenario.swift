@@ -121,6 +121,8 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
                 payloads: [Array(text.utf8)]
             )
             return .messaging(.send(request, message))
+        case .propose(let name, let text):
+            return .messaging(.propose(request, session(name), Array(text.utf8)))
         case .takeLead(let name):
             return submit(request, .takeLead, session(name), Scenario.Demands())
         case .giveLead(let name, let to):
@@ -199,8 +201,12 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         case .messaging(.snapshotWanted(let session, let position)):
             let snapshot: MessagingCommand = .provideState(session, position, .bytes([]))
             world.submit(.messaging(snapshot), to: life.node, at: world.time)
-        case .messaging(.state(let request, .success)): answer(request, .ok(nil))
-        case .messaging(.state(let request, .failure(let failure))):
+        case .messaging(.moveReady(let session)): decideMove(in: session, on: life.node)
+        case .messaging(.state(let request, .success)),
+            .messaging(.moveAnswered(let request, .success)):
+            answer(request, .ok(nil))
+        case .messaging(.state(let request, .failure(let failure))),
+            .messaging(.moveAnswered(let request, .failure(let failure))):
             answer(request, .refused(ScenarioRefusal(failure)))
         case .roomRecord(let record): records[life.node] = record
         case .room(let change): tell(change, to: life.node)
@@ -230,6 +236,26 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
         queue.consume(reader)
         guard let report = queue.poll(now: world.time) else { return }
         world.submit(.messaging(.report(report)), to: node, at: world.time)
+    }
+
+    private func decideMove(in session: SessionID, on node: Int) {
+        guard let process = world.nodes[node].process,
+            let proposal = process.pendingMove(in: session),
+            let seen = process.room?.session(session)?.log.head
+        else { return }
+        let request: UInt64 = takeRequest()
+        let decision: RoomCommand =
+            proposal.payload == Array("illegal".utf8)
+            ? .refuseMove(proposal.move, note: "illegal")
+            : .append(LogDraft(number: request, answers: proposal.move, payload: proposal.payload))
+        let command: MessagingCommand = .decide(
+            request,
+            session,
+            proposal.move,
+            decision,
+            seen: seen
+        )
+        world.submit(.messaging(command), to: node, at: world.time)
     }
 
     private func tell(_ change: RoomEvent, to node: Int) {

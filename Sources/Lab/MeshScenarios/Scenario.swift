@@ -100,6 +100,8 @@ extension Scenario {
         case send(session: String, text: String)
         /// Asks for a session's state; if `isStale`, on behalf of the node's previous participant.
         case requestState(session: String, isStale: Bool)
+        /// Proposes a move, which the session's arbiter accepts unless its text is `illegal`.
+        case propose(session: String, text: String)
         case takeLead(String)
         case giveLead(String, to: String)
         /// The conflict about a value is seen.
@@ -230,7 +232,7 @@ extension Scenario.Verb {
         case .read(let key, let isLocal): return .read(key: numbered(key), isLocal: isLocal)
         case .create, .join, .leave, .kick, .adoptPrimary, .startSession, .joinSession,
             .leaveSession,
-            .endSession, .takeLead, .giveLead, .send, .requestState, .acknowledgeConflict:
+            .endSession, .takeLead, .giveLead, .send, .requestState, .propose, .acknowledgeConflict:
             return self
         }
     }

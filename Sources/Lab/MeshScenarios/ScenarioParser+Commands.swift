@@ -108,6 +108,10 @@ extension ScenarioParser {
             let session: String = try words.next("a session")
             return .send(session: session, text: try Self.payload("a message", &words))
         }
+        if words.take("propose") {
+            let session: String = try words.next("a session")
+            return .propose(session: session, text: try words.next("a move"))
+        }
         if words.take("state") {
             return .requestState(session: try words.next("a session"), isStale: words.take("stale"))
         }

@@ -69,7 +69,7 @@ struct ScenarioReferences {
         case .startSession(_, _, _, _, let demands): try check(demands)
         case .joinSession(let name), .leaveSession(let name), .endSession(let name, _),
             .send(let name, _), .requestState(let name, _), .takeLead(let name),
-            .giveLead(let name, _):
+            .giveLead(let name, _), .propose(let name, _):
             if !mayFail { try check(session: name) }
         case .create, .join, .leave, .kick, .adoptPrimary: break
         }

@@ -241,8 +241,7 @@ class ScenarioRun<Process: ScenarioProcess> {
         guard world.nodes[index].process != nil else {
             throw failure("\(scenario.nodes[index]) is not running")
         }
-        lastRequest += 1
-        let request = lastRequest
+        let request = takeRequest()
         let life = life(index)
         owners[request] = life
         switch verb {
@@ -264,6 +263,11 @@ class ScenarioRun<Process: ScenarioProcess> {
             throw failure("\(name(life)): \(text(answers[request]))")
         }
         try ledger.pass(statement, on: Evidence(count: 1), otherwise: "no command was issued")
+    }
+
+    func takeRequest() -> UInt64 {
+        lastRequest += 1
+        return lastRequest
     }
 
     /// Notes how a request was answered.

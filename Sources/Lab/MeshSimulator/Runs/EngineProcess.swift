@@ -1,6 +1,7 @@
 package import MeshConsensus
 package import MeshCrypto
 package import MeshEngine
+package import MeshMessaging
 package import MeshSession
 package import MeshWire
 
@@ -188,6 +189,10 @@ package final class EngineProcess: MeshProcess {
 
     /// The node's state in figures.
     package var status: EngineStatus { engine.status }
+
+    package func pendingMove(in session: SessionID) -> Proposal? {
+        engine.messaging.pendingMove(in: session)
+    }
 
     package var attachmentBytes: Int { engine.attachments.receivedBytes }
 
