@@ -5,7 +5,6 @@ import http.client
 import itertools
 import json
 import os
-import signal
 import subprocess
 import sys
 import time
@@ -68,8 +67,6 @@ def write(store: Store) -> None:
 
 
 def read(store: Store) -> None:
-    # The read may take the whole grace time after the run.
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
     while True:
         try:
             print(json.dumps({"type": "read", "items": sorted(store.items())}))
