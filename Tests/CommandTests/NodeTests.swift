@@ -119,6 +119,8 @@ struct NodeTests {
             try #require(joined.code == 0, "\(joined.errors)")
         }
         #expect(try homes[0].run("values", "set", "k", "1").code == 0)
+        // A majority confirms the write without the survivor, which must have applied it too.
+        #expect(try homes[1].run("values", "get", "k").output == "1\n")
         kill(pids[0], SIGKILL)
         kill(pids[2], SIGKILL)
         // It notices within D + h; a write of before waits for its answer.
