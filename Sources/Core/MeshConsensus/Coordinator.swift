@@ -658,7 +658,7 @@ struct Coordinator: Sendable {
             case .stopInstalling:
                 if joiner.target != nil || !joiner.mayJoin(context) { joiner.stopCatchUp() }
             case .abandoned: if merges.verdict == .won { merges.fail(&context) }
-            case .foundTooFew: joiner.didFindTooFew(now: context.now)
+            case .foundTooFew(let end): joiner.didFindTooFew(now: context.now, pauseUntil: end)
             case .rejoin(let process): rejoin(via: process)
             case .lead(let install, let proposal):
                 guard let view = install.view else { break }

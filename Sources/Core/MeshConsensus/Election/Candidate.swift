@@ -195,6 +195,8 @@ struct Candidate: Sendable {
         }) {
             guard context.log.isPromiseStored else { return .wait }
             if let quorum { return chooseLog(of: quorum, &context) }
+            // The quorum needs a voter that was left out for its log, and that voter can lead.
+            guard unusableSources.isEmpty else { return .tooFarBehind }
             return missing.contains(where: context.peers.isReachable) ? .backOff : .tooFew
         }
         let dropped: [ProcessID] = silent.filter { !proposal.outside.contains($0) }

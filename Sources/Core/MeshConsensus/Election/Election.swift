@@ -9,8 +9,8 @@ struct Election: Sendable {
         /// This process promised another's epoch, so a lower view cannot take it in.
         case stopInstalling
         case abandoned
-        /// A campaign with the same processes would fail again.
-        case foundTooFew
+        /// A campaign with the same processes would fail again, and must not start before this time.
+        case foundTooFew(pauseUntil: Instant)
         case rejoin(via: ProcessID)
         case lead(Message.Install, Proposal)
     }
@@ -190,18 +190,19 @@ struct Election: Sendable {
         case .abandon:
             cancel()
             return [.abandoned]
-        case .tooFew: return run(.backOff, &context) + [.foundTooFew]
+        case .tooFew: return run(.backOff, &context) + [.foundTooFew(pauseUntil: context.now)]
         case .backOff:
             failures = min(failures + 1, 5)
             (candidate, campaignAt) = (nil, context.now + Timeout.electionBackOff * (1 << failures))
             return [.abandoned]
         case .tooFarBehind:
             // The voters wait for this view first, and then need time for an election of their own.
-            candidate = nil
-            campaignAt =
+            let end: Instant =
                 max(installDeadline(context), context.now) + Timeout.slowVote
                 + context.timeout(.rejoin)
-            return [.abandoned, .foundTooFew]
+            candidate = nil
+            campaignAt = end
+            return [.abandoned, .foundTooFew(pauseUntil: end)]
         case .yield:
             (candidate, campaignAt) = (nil, context.now + Timeout.deniedPrevote)
             return []

@@ -84,7 +84,9 @@ struct Joiner: Sendable {
         _ context: inout Context
     ) { catchUp = CatchUp(from: leader, target: install, &context) }
 
-    mutating func didFindTooFew(now: Instant) { recovery?.didFindTooFew(now: now) }
+    mutating func didFindTooFew(now: Instant, pauseUntil end: Instant) {
+        recovery?.didFindTooFew(now: now, pauseUntil: end)
+    }
 
     mutating func stopCatchUp() { catchUp = nil }
 

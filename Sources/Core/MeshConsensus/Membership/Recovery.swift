@@ -43,13 +43,13 @@ struct Recovery: Sendable {
     mutating func didRestore() { protected = .zero }
 
     /// Spaces out the campaigns with the same processes, because each promise is a write to every disk.
-    mutating func didFindTooFew(now: Instant) {
+    mutating func didFindTooFew(now: Instant, pauseUntil end: Instant) {
         let pauses: ClosedRange<Duration> = Timeout.futileCampaign
         let pause: Duration = min(
             retry.map { $0.pause * 2 } ?? pauses.lowerBound,
             pauses.upperBound
         )
-        retry = (now + pause, pause)
+        retry = (max(now + pause, end), pause)
     }
 
     /// Returns the members to campaign with, if a campaign is due and could succeed.
