@@ -35,7 +35,9 @@ package final class FaultySocket {
     var isImpaired: Bool { !emulator.rules.entries.isEmpty }
 
     /// When the next delayed datagram is due.
-    var deadline: Instant? { emulator.deadline }
+    ///
+    /// Every turn asks, so the count is read first: calling the emulator would copy it.
+    var deadline: Instant? { emulator.heldCount == 0 ? nil : emulator.deadline }
 
     /// Returns whether a received datagram passes at once; otherwise it is dropped or delayed.
     func admit(

@@ -29,9 +29,11 @@ struct RequestTable {
         }
     }
 
-    subscript(request: RequestID) -> Waiter? {
-        get { waiters[request] }
-        set { waiters[request] = newValue }
+    subscript(request: RequestID) -> Waiter? { waiters[request] }
+
+    mutating func add(_ waiter: consuming Waiter, for request: RequestID) {
+        // The dictionary's subscript would copy the waiter, whose layout is known only at run time.
+        waiters.updateValue(waiter, forKey: request)
     }
 
     /// Passes an event to the request's waiter; `nil` ends the wait without an answer.

@@ -164,6 +164,15 @@ package struct Engine: ~Copyable {
         }
     }
 
+    /// Sends a message for a request, without the cost of wrapping it in an ``Input``.
+    package mutating func send(
+        _ message: consuming OutboundMessage,
+        for request: RequestID,
+        now: Instant
+    ) {
+        messaging.handle(.send(request, message), endpoint: &endpoint, now: now)
+    }
+
     /// Sends a message whose outcome nobody waits for, without copying it.
     package mutating func post(
         _ message: inout OutboundMessage,

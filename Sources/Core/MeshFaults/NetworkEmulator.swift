@@ -48,6 +48,8 @@ package struct NetworkEmulator: Sendable {
 
     /// After a change, call ``update(now:)`` and read ``deadline`` again.
     package var rules: FaultRules
+    /// The number of delayed datagrams.
+    package private(set) var heldCount: Int = 0
 
     private let headerBytes: Int
     private var schedule: Schedule<Held> = Schedule()
@@ -105,6 +107,7 @@ package struct NetworkEmulator: Sendable {
                 continue
             }
             heldBytes[route.direction, default: 0] += held.cost
+            heldCount += 1
             rules.countHold(in: period)
             plan(held, at: now + delivery.delay)
             kept.append(delivery)
@@ -122,6 +125,7 @@ package struct NetworkEmulator: Sendable {
         update(now: now)
         guard let held = schedule.pop(until: now)?.action else { return nil }
         heldBytes[held.datagram.route.direction, default: 0] -= held.cost
+        heldCount -= 1
         rules.countRelease(in: held.account, after: now - held.arrival)
         return held.datagram
     }

@@ -179,10 +179,12 @@ struct NodeDriver: ~Copyable {
                 takenSends.dropFirst()
                 continue
             }
-            let submission: Submission = takenSends.removeFirst()
-            let request: RequestID = submission.task?.request ?? sends.takeRequest()
-            requests[request] = .send(SendTracker(submission, failures: sink, queue: sends))
-            handle(.messaging(.send(request, submission.message)))
+            // A submission holds many references, so it moves into its tracker without a copy.
+            let request: RequestID = takenSends[0].task?.request ?? sends.takeRequest()
+            let message: OutboundMessage = takenSends[0].message
+            let tracker = SendTracker(takenSends.removeFirst(), failures: sink, queue: sends)
+            requests.add(.send(tracker), for: request)
+            engine.send(message, for: request, now: loop.turnInstant)
         }
     }
 
@@ -217,7 +219,7 @@ struct NodeDriver: ~Copyable {
         for request: RequestID,
         timeout: Duration? = nil
     ) {
-        requests[request] = waiter
+        requests.add(waiter, for: request)
         guard let timeout, isRunning else { return }
         requests.limit(request, to: loop.turnInstant + timeout)
         arm(.requests, at: requests.nextDeadline)

@@ -33,12 +33,12 @@ final class SendTracker {
     /// The queue in which the send has reserved space, until it is accepted.
     private var queue: SendQueue?
 
-    init(_ submission: Submission, failures: FailureSink?, queue: SendQueue) {
+    init(_ submission: consuming Submission, failures: FailureSink?, queue: SendQueue) {
         if submission.reservation > 0 { self.queue = queue }
-        self.submission = submission
-        self.submission.failures = failures
         messageCount = submission.message.payloads.count
-        self.submission.message.payloads = []
+        submission.failures = failures
+        submission.message.payloads = []
+        self.submission = consume submission
     }
 
     deinit { submission.complete { _ in .sessionInvalidated } }
