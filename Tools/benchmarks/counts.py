@@ -71,7 +71,7 @@ def main(program: str, dumps: str, *sizes: str) -> int:
             verdict = "  EXCEEDED" if any(count > limit for count, limit in pairs) else ""
             print(f"{name:<16}{members:>8}" + "".join(f"{cell:>25}" for cell in cells) + verdict)
             failed = failed or bool(verdict)
-    print(f"The profiles are in {dumps}; read them with callgrind_annotate.")
+    print(f"The profiles are in {dumps}; read them with callgrind_annotate --threshold=100.")
     return int(failed)
 
 
