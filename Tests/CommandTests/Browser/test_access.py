@@ -92,7 +92,9 @@ class AccessTests(Case):
         renewed = self.web.event("guestURL")["guestURL"]
         self.assertEqual([fetch(url)[0] for url in [bo, link, cy, renewed]], [403, 403, 200, 200])
         self.ada.run("leave")
-        until(lambda: fetch(cy)[0] == 403, "the guest to lose access with the room")
+        # Revoking cuts off a response under way, so polling could fail. The new link follows it.
+        self.web.event("guestURL")
+        self.assertEqual([fetch(url)[0] for url in [cy, renewed]], [403, 403])
 
     def test_tokens_expire(self):
         old = self.serve("--expires", "3s")
