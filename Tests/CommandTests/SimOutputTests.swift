@@ -25,7 +25,7 @@ struct SimOutputTests {
     }
 
     @Test func aFailureShowsThatNothingWasObserved() throws {
-        let text = room + "crash A,B; expect all same-hash\n"
+        let text = room + "kill A,B; expect all same-hash\n"
         let plain = try Program.run(["sim", "--scenario", "-"], input: text)
         #expect(plain.code == 1)
         #expect(plain.output.contains("rests on: 0 observations"))

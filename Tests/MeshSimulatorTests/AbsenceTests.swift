@@ -56,7 +56,7 @@ struct AbsenceTests {
             node n2 offset 1s drift 0ppm
             at 6s leave n0
             at 7s leave n1
-            at 8s crash n2
+            at 8s kill n2
             at 9s restart n0
             at 9s restart n1
             """

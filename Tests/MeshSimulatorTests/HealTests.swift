@@ -13,7 +13,7 @@ import Testing
             policy majority
             node n0 offset 1s drift 0ppm
             node n1 offset 1s drift 0ppm
-            at 7s crash n\(node)
+            at 7s kill n\(node)
             """
         #expect(try RunScript(parsing: text).run().violation == nil)
     }
@@ -31,7 +31,7 @@ import Testing
             node n1 offset 1s drift 0ppm
             node n2 offset 1s drift 0ppm
             at 7505816323ns mute n0
-            at 10379010593ns crash n2
+            at 10379010593ns kill n2
             at 17176589151ns pause n0 823410849ns
             at 17505816323ns leave n0
             """
@@ -55,9 +55,9 @@ import Testing
             node n4 offset 1s drift 0ppm
             at 6s conditions delay 971717407ns
             at 14363861582ns disk n4 640ms
-            at 15345818118ns crash n0
-            at 15345818118ns crash n2
-            at 15345818118ns crash n1
+            at 15345818118ns kill n0
+            at 15345818118ns kill n2
+            at 15345818118ns kill n1
             at 15792778409ns restart n4
             at 15847246588ns restart n3
             at 16383983212ns restart n2

@@ -66,7 +66,7 @@ import Testing
             "", "seeds 1", "huddle sim script 1",
             "huddle sim script 2\nnode n0 offset 1s drift 0ppm",
             "node n2 offset 1s drift 0ppm", "node n0 offset x drift 0ppm", "at 3s", "at 3s fly",
-            "at 3s crash n7", "at 3s crash", "at 3s n0 work", "at 3s n9 work 1", "at 3s pause n0",
+            "at 3s kill n7", "at 3s kill", "at 3s n0 work", "at 3s n9 work 1", "at 3s pause n0",
             "at 3s partition n0,x", "at 3s link n0->n0 loss 1%", "at 3s conditions loss 0.5",
             "at 3s heal\nat 2s heal", "seed x", "layer x", "faults 5s to 3s", "returns maybe",
         ]
@@ -117,7 +117,7 @@ import Testing
                 node n1 offset 1s drift 0ppm
                 node n2 offset 1s drift 0ppm
                 at 8s pause n2 1900ms
-                at 9500ms crash n1
+                at 9500ms kill n1
                 at 9600ms leave n0
                 """
         )
@@ -133,7 +133,7 @@ import Testing
                 node n0 offset 1s drift 0ppm
                 node n1 offset 2s drift 0ppm
                 node n2 offset 3s drift 0ppm
-                at 3s crash n1
+                at 3s kill n1
                 at 3s n2 work 1  # remark
                 at 4s partition n0,n1|n2 n1->n2 n0->n2
                 at 5s pause n2 40ms

@@ -36,7 +36,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
 
     @Test("no fact holds of dead nodes", arguments: facts, ["all", "A,B"])
     func deadNodes(fact: String, who: String) throws {
-        let report = try ScenarioCase("crash A,B,C,D; at +10ms expect \(who) \(fact)").run()
+        let report = try ScenarioCase("kill A,B,C,D; at +10ms expect \(who) \(fact)").run()
         #expect(report.failure?.line == 5)
         #expect(report.failure?.observations == 0)
     }
@@ -48,7 +48,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
             seed 1  layer engine  nodes A B  disks A,B  link * delay 2ms
             at 0ms A create -> ok; at 50ms B join via A -> ok
             at 1s A start s -> ok; A join s -> ok; A put s/k old -> ok
-            at 2s crash B; restart B; B join
+            at 2s kill B; restart B; B join
             expect B value s/k none within 5s
             """
         #expect(try Scenario(parsing: text).run().failure?.line == 6)
@@ -56,7 +56,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
 
     @Test("a limit that passes while an earlier expectation waits still counts")
     func overlappingLimits() throws {
-        let failover = "crash A; expect B,C view members B,C within 2s\n"
+        let failover = "kill A; expect B,C view members B,C within 2s\n"
         let late = try ScenarioCase(failover + "expect B view members B,C within 10ms").run()
         #expect(late.failure?.line == 6)
         let early = try ScenarioCase(failover + "expect B value k old within 10ms").run()
@@ -64,9 +64,9 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
     }
 
     static let unobserved: [ScenarioCase] = [
-        .init("crash C; expect A,B,C same-hash", "C is not running"),
-        .init("crash C; expect A,B,C primaries <= 1", "C is not running"),
-        .init("crash B,C,D; expect all same-hash", "only one replica"),
+        .init("kill C; expect A,B,C same-hash", "C is not running"),
+        .init("kill C; expect A,B,C primaries <= 1", "C is not running"),
+        .init("kill B,C,D; expect all same-hash", "only one replica"),
         .init("expect D value k none", "D is not in a room"),
         .init("expect D counter <= 3", "D is not in a room"),
         .init("expect A relay D none", "D is not a peer"),
@@ -75,28 +75,28 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         .init("at 2s expect A views <= 0 since 1h", "no time has passed"),
         .init("never view-change", "no time passed after it"),
         .init("never role suspended", "no time passed after it"),
-        .init("crash A,B,C; never view-change; at 2s", "did not run"),
-        .init("crash C; never B,C role suspended in 1s..2s", "C did not run"),
+        .init("kill A,B,C; never view-change; at 2s", "did not run"),
+        .init("kill C; never B,C role suspended in 1s..2s", "C did not run"),
         .init("never D view-change; at 2s", "D did not run"),
         .init("pause C for 1s; never C view-change in 1100ms..1200ms", "C did not run"),
         .init("never conflicts none; at 2s", "lacked the room, session"),
         .init("pause B for 5s; B put k 1 as w; never answer w refused; at 2s", "got no answer"),
-        .init("B put k 1 as w; crash B; never answer w refused; at 2s", "got no answer"),
-        .init("crash A before INSTALL; at 2s", "A sent no INSTALL"),
+        .init("B put k 1 as w; kill B; never answer w refused; at 2s", "got no answer"),
+        .init("kill A before INSTALL; at 2s", "A sent no INSTALL"),
         .init("pause A for 1s after HB to D; at 2s", "A sent no HB to D"),
-        .init("crash A,D before HB; at 1100ms", "D sent no HB"),
+        .init("kill A,D before HB; at 1100ms", "D sent no HB"),
         .init("drop INSTALL; at 2s", "no message was dropped"),
         .init("hold HB A->B; release; at 2s", "no message was held"),
         .init("drop HB; hold HB; at 1100ms", "no message was held"),
-        .init("crash D; crash D", "no running node to kill"),
-        .init("crash D; pause D for 1s", "no running node to pause"),
-        .init("crash A,B,C,D; expect all conflicts none", "no node is running", isEngine: true),
+        .init("kill D; kill D", "no running node to kill"),
+        .init("kill D; pause D for 1s", "no running node to pause"),
+        .init("kill A,B,C,D; expect all conflicts none", "no node is running", isEngine: true),
         .init("expect D session s ended", "D is not in a room", isEngine: true),
         .init("expect A session t ended; A start t", "not have that session", isEngine: true),
         .init("expect A away t none; A start t", "not have that session", isEngine: true),
         .init("expect A lead t nobody; A start t", "not have that session", isEngine: true),
         .init("expect A value t/k none; A start t; A put t/k 1", "not have", isEngine: true),
-        .init("crash A,B,C; never event message; at 2s", "did not run", isEngine: true),
+        .init("kill A,B,C; never event message; at 2s", "did not run", isEngine: true),
     ]
 
     @Test("a statement that observed nothing fails", arguments: unobserved)
@@ -108,8 +108,8 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
     }
 
     static let broken: [ScenarioCase] = [
-        .init("crash A; never B,C view members B,C in 1s..60s", "members B,C"),
-        .init("crash A; at 3s never B view-change in 1s..4s; at 4s", "installed 1"),
+        .init("kill A; never B,C view members B,C in 1s..60s", "members B,C"),
+        .init("kill A; at 3s never B view-change in 1s..4s; at 4s", "installed 1"),
         .init("never value k old in 1000001us..1000002us; at 2s", "has old in k"),
         .init("never role left; C leave; at 2s", "C is left"),
         .init("never event left; C leave; at 2s", "[left]"),
@@ -121,7 +121,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
             "mismatch"
         ),
         .init("B put k 1 as w; expect B answer w unanswered for 1s", "ok"),
-        .init("never primaries = 0; crash A,B,C", "primary are []"),
+        .init("never primaries = 0; kill A,B,C", "primary are []"),
     ]
 
     @Test("a violation is noticed wherever it falls", arguments: broken)
@@ -136,10 +136,10 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
     static let sound: [ScenarioCase] = [
         .init("expect A,B,C same-hash, value k old"),
         .init("never view-change in 1.5s..2s"),
-        .init("C leave -> ok; crash C; expect C event left"),
-        .init("crash D; C leave -> ok; B leave -> ok; A leave -> ok; expect all role left"),
-        .init("never A,B,C role suspended; at 1100ms crash C; at 2s"),
-        .init("crash B before INSTALL; crash A; expect C view members C within 3s"),
+        .init("C leave -> ok; kill C; expect C event left"),
+        .init("kill D; C leave -> ok; B leave -> ok; A leave -> ok; expect all role left"),
+        .init("never A,B,C role suspended; at 1100ms kill C; at 2s"),
+        .init("kill B before INSTALL; kill A; expect C view members C within 3s"),
         .init("pause B for 5s; B put k 1 as w; expect B answer w unanswered for 100ms"),
         .init("repeat 3; A put r@ 1 -> ok; expect A value r@ 1; done"),
         .init("A put k -9223372036854775808 -> ok; expect A value k -9223372036854775808"),
@@ -161,7 +161,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
             expect A,B,C value k old, same-hash
             repeat 4; expect B role member; done
             never C view-change in 1s..3s
-            crash D
+            kill D
             """
         let report = try ScenarioCase(steps).run()
         #expect(report.failure == nil)
@@ -175,7 +175,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
 
     @Test("a scenario without a check fails, unless it has a transcript")
     func nothingChecked() throws {
-        let text = "scenario t\nnodes A B\nA create\nat 1s crash B\n"
+        let text = "scenario t\nnodes A B\nA create\nat 1s kill B\n"
         #expect(
             try Scenario(parsing: text).run().failure?.reason.contains("checks nothing") == true
         )

@@ -27,7 +27,7 @@ import Testing
     func misspelling(file: String) throws {
         let lines = Self.lines(of: file)
         let named =
-            /\b(?:event|answer|count|value|drop|hold|before|after|session|participants|away|role|crash|restart|expect|never|via|members) ([A-Za-z][\w\/-]*)/
+            /\b(?:event|answer|count|value|drop|hold|before|after|session|participants|away|role|kill|restart|expect|never|via|members) ([A-Za-z][\w\/-]*)/
         let places = lines.indices.dropFirst().flatMap { line in
             // The value that a read must return is checked by the run.
             lines[line].matches(of: named).filter {
@@ -60,7 +60,7 @@ import Testing
         let place = try #require(places.randomElement(using: &generator))
         let statement = try #require(lines[place].firstMatch(of: /expect [^;]*/))
         let all = try nodes(lines)
-        lines[place].insert(contentsOf: "crash \(all); ", at: statement.range.lowerBound)
+        lines[place].insert(contentsOf: "kill \(all); ", at: statement.range.lowerBound)
         let report = try Scenario(parsing: lines.joined(separator: "\n")).run()
         #expect(report.failure?.line == place + 1)
     }
@@ -72,7 +72,7 @@ import Testing
         let start = Int.random(in: 100...1000, using: &generator)
         let endings = [
             "expect all views <= 9 since \(start)s",
-            "crash \(try nodes(lines)); never view-change in \(start)s..\(start + 5)s",
+            "kill \(try nodes(lines)); never view-change in \(start)s..\(start + 5)s",
         ]
         let ending = try #require(endings.randomElement(using: &generator))
         let report = try Scenario(parsing: (lines + [ending]).joined(separator: "\n")).run()

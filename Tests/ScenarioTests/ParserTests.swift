@@ -76,9 +76,9 @@ import Testing
         ),
         Wrong(line: "expect all conflicts 2", answer: "expected `none`, found `2`"),
         Wrong(line: "A ack", answer: "expected a key, found the end of the line"),
-        Wrong(line: "cut A B", answer: "expected the end of the line, found `B`"),
+        Wrong(line: "partition A B", answer: "expected the end of the line, found `B`"),
         Wrong(
-            line: "cut A->C",
+            line: "partition A->C",
             answer: "expected a direction such as A->B or A<->B, found `A->C`"
         ),
         Wrong(line: "link * los 3%", answer: "los: unknown keyword; did you mean loss?"),
@@ -160,7 +160,7 @@ import Testing
             scenario t
             seed 3  nodes A B  link * delay 2ms
             at 0ms A create -> ok; B join via A -> ok
-            at 1s cut A | B
+            at 1s partition A | B
                expect B view members B usable within 2s
                A put a 1 -> ok; B put b 1 -> ok
             at 4s heal

@@ -22,9 +22,9 @@ import Testing
         .init("A read k as r; never answer r value odl", "did you mean `old`?"),
         .init("expect A count malformd = 0", "did you mean `malformed`?"),
         .init("drop HB,APEND", "did you mean `APPEND`?"),
-        .init("crash A before install", "did you mean `INSTALL`?"),
-        .init("crash b", "did you mean `B`?"),
-        .init("cut A->b", "did you mean `B`?"),
+        .init("kill A before install", "did you mean `INSTALL`?"),
+        .init("kill b", "did you mean `B`?"),
+        .init("partition A->b", "did you mean `B`?"),
         .init("expcet all same-hash", "did you mean `expect`?"),
         .init("A jion", "did you mean `join`?"),
         .init("expect all same-hsah", "did you mean `same-hash`?"),
@@ -46,8 +46,8 @@ import Testing
         .init("A put s/k 1 require primary", "has no effect", isEngine: true),
         .init("expect , role left", "one of the nodes"),
         .init("expect A count sent >= 0", "always true"),
-        .init("cut A,B,C,D", "separates no nodes"),
-        .init("cut A->A", "a direction"),
+        .init("partition A,B,C,D", "separates no nodes"),
+        .init("partition A->A", "a direction"),
     ]
 
     static let numbers: [ScenarioCase] = [
@@ -114,7 +114,7 @@ import Testing
             ("at 3s pause n0 1000000000s", "over 7 days"),
             ("at 3s outages 1% 1000000000s", "over 7 days"),
             ("at 3s jump n0 900000000s\nat 3s jump n0 900000000s", "add up"),
-            ("at 3s crash n1", "undeclared node"),
+            ("at 3s kill n1", "undeclared node"),
             ("disks n1", "undeclared node"),
             ("fualts 3s to 4s", "did you mean `faults`?"),
         ]

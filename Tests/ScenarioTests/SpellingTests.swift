@@ -2,52 +2,39 @@ import MeshScenarios
 import MeshSimulator
 import Testing
 
-@Suite("Common and older spellings in scenarios and scripts")
+@Suite("The words for faults in scenarios and scripts")
 struct SpellingTests {
-    private func scenario(_ action: String, layer: String = "consensus") -> String {
-        """
-        scenario spelling
-        seed 7 layer \(layer) nodes A B C link * delay 2ms
-        at 0ms A create -> ok
-        at 50ms B,C join via A
-        at 2s \(action)
-        at 5s expect A role leader within 5s
-        """
-    }
+    private let scriptStart: String = "huddle sim script 1\nnode n0 offset 1s drift 0ppm\nat 7s "
 
-    @Test(
-        "both spellings of an action give the same run",
-        arguments: [
-            ["kill C", "crash C"], ["partition C | A,B", "cut C | A,B"],
-            ["partition A->C", "cut A->C"], ["A remove C", "A kick C"],
-        ],
-        ["consensus", "engine"]
-    )
-    func sameRun(spellings: [String], layer: String) throws {
-        let traces: [UInt64] = try (spellings + ["heal"]).map {
-            try Scenario(parsing: scenario($0, layer: layer)).run().traceHash
+    private func refusal(of action: String) throws -> ScenarioSyntaxError {
+        try #require(throws: ScenarioSyntaxError.self) {
+            try Scenario(parsing: "scenario spelling\nnodes A B C\nA create\nat 2s \(action)")
         }
-        #expect(traces[0] == traces[1] && traces[0] != traces[2])
     }
 
     @Test(
-        "errors suggest only the common spelling",
+        "a scenario refuses a synonym like any unknown word",
         arguments: [
-            ("kil C", "kill", true), ("crsh C", "crash", false), ("A kik C", "kick", false),
+            ("crash C", "crash"), ("cut C | A,B", "cut"), ("cut A->C", "cut"),
+            ("A kick C", "kick"),
         ]
     )
-    func suggestions(action: String, word: String, isSuggested: Bool) {
-        let error = #expect(throws: ScenarioSyntaxError.self) {
-            try Scenario(parsing: scenario(action))
-        }
-        #expect(error?.reason.contains("did you mean `\(word)`") == isSuggested)
+    func synonym(action: String, word: String) throws {
+        let error: ScenarioSyntaxError = try refusal(of: action)
+        #expect(error.line == 4 && error.reason.contains("found `\(word)`"), "\(error)")
     }
 
-    @Test("a script reads kill as crash")
+    @Test("a misspelt action gets a suggestion")
+    func suggestion() throws {
+        #expect(try refusal(of: "kil C").reason.contains("did you mean `kill`"))
+    }
+
+    @Test("a script reads and prints kill, and refuses crash")
     func script() throws {
-        let start: String = "huddle sim script 1\nnode n0 offset 1s drift 0ppm\nat 7s "
-        let killed: RunScript = try RunScript(parsing: start + "kill n0")
-        let crashed: RunScript = try RunScript(parsing: start + "crash n0")
-        #expect(killed.text == crashed.text)
+        #expect(try RunScript(parsing: scriptStart + "kill n0").text.hasSuffix("at 7s kill n0\n"))
+        let error: ScriptSyntaxError = try #require(throws: ScriptSyntaxError.self) {
+            try RunScript(parsing: scriptStart + "crash n0")
+        }
+        #expect(error.line == 3 && error.reason.hasPrefix("invalid action `crash n0`"))
     }
 }

@@ -33,7 +33,7 @@ extension ScenarioParser {
             return .leaveSession(try words.next("a session"))
         }
         if words.take("adopt") { return .adoptPrimary }
-        if words.take("remove", formerly: "kick") { return .kick(try process(&words)) }
+        if words.take("remove") { return .kick(try process(&words)) }
         if words.take("put") {
             let key = try words.next("a key")
             let value = try Self.payload("a value", &words)

@@ -11,12 +11,12 @@ extension ScenarioParser {
     mutating func networkAction(
         _ words: inout ScenarioWords
     ) throws(ScenarioSyntaxError) -> Scenario.NetworkAction? {
-        if words.take("partition", formerly: "cut") { return try cut(&words) }
+        if words.take("partition") { return try cut(&words) }
         if words.take("heal") { return .faults([.heal]) }
         if words.take("link") {
             return .faults(try linkRule(&words).faults(among: scenario.nodes.indices))
         }
-        if words.take("kill", formerly: "crash") {
+        if words.take("kill") {
             return .faults(try nodes(&words).map(FaultAction.crash), try trigger(&words))
         }
         if words.take("restart") { return .faults(try nodes(&words).map(FaultAction.restart)) }

@@ -101,11 +101,6 @@ struct ScenarioWords {
         return true
     }
 
-    /// Takes the next word if it is `word` or its older spelling, which errors never suggest.
-    mutating func take(_ word: String, formerly older: String) -> Bool {
-        take(rest.first == older ? older : word)
-    }
-
     /// Throws unless every word is taken.
     func finish(_ what: String = "the end of the line") throws(ScenarioSyntaxError) {
         guard rest.isEmpty else { throw expected(what) }

@@ -17,7 +17,7 @@ struct ExploredState {
             case .drop(let message): "drop \(message)"
             case .timer(let node): "timer n\(node)"
             case .command(let node): "command n\(node)"
-            case .crash(let node): "crash n\(node)"
+            case .crash(let node): "kill n\(node)"
             }
         }
     }

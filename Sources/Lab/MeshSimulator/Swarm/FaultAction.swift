@@ -85,7 +85,7 @@ extension FaultAction: CustomStringConvertible {
                 ] + partition.cuts.map { "n\($0.from)->n\($0.to)" }
             )
         case .heal: "heal"
-        case .crash(let node): "crash n\(node)"
+        case .crash(let node): "kill n\(node)"
         case .restart(let node): "restart n\(node)"
         case .pause(let node, let duration): "pause n\(node) \(FaultUnits.text(duration))"
         case .leave(let node): "leave n\(node)"

@@ -290,7 +290,7 @@ extension FaultAction {
             }
             self = .partition(Partition(groups: groups, cuts: cuts))
         case "heal" where rest.isEmpty: self = .heal
-        case "kill", "crash": self = .crash(try Self.node(words, count: 2))
+        case "kill": self = .crash(try Self.node(words, count: 2))
         case "restart": self = .restart(try Self.node(words, count: 2))
         case "leave": self = .leave(try Self.node(words, count: 2))
         case "pause":
