@@ -98,7 +98,7 @@ let package = Package(
         ),
 
         // The sans-IO core: arrows point only downward.
-        layer("Core/MeshWire"),
+        layer("Core/MeshWire", ["CSodium"]),
         layer("Core/MeshCrypto", ["CSodium", "MeshWire"]),
         layer("Core/MeshTransport", ["MeshCrypto", "MeshWire"]),
         layer("Core/MeshConsensus", ["MeshWire"]),

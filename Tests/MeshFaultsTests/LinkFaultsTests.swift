@@ -17,6 +17,11 @@ import Testing
     @Test("the draws are those of the published definition — 60-lab §2.6")
     func draws() {
         #expect(SipHash.hash((0..<15).map { UInt8($0) }) == 0xa129_ca61_49be_45e5)
+        #expect(SipHash.hash([UInt8]()) == 0x726f_db47_dd0e_0e31)
+        #expect(
+            SipHash.hash(words: [0x0706_0504_0302_0100], suffix: Array(8..<15))
+                == 0xa129_ca61_49be_45e5
+        )
         #expect(DrawStream(key: 0).draw(0) == 0xe220_a839_7b1d_cdaf)
         let stream = DrawStream(seed: 7, from: "n1", to: "n2", incarnation: 0, name: "loss")
         #expect(stream.key == 0x3093_c14f_7f9d_ce80)

@@ -23,7 +23,7 @@ enum Layers {
             "CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire",
         ],
         "HuddleSQLite": ["CSQLite", "Huddle", "MeshConsensus", "MeshStore"],
-        "MeshWire": [],
+        "MeshWire": ["CSodium"],
         "MeshCrypto": ["CSodium", "MeshWire"],
         "MeshTransport": ["MeshCrypto", "MeshWire"],
         "MeshConsensus": ["MeshWire"],
@@ -151,7 +151,7 @@ enum Layers {
         ],
         "CSodium": [
             "Sources/Core/MeshCrypto/Sodium.swift", "Sources/Core/MeshCrypto/SecretBytes.swift",
-            "Sources/Core/MeshCrypto/AEGISCipher.swift",
+            "Sources/Core/MeshCrypto/AEGISCipher.swift", "Sources/Core/MeshWire/SipHash.swift",
         ],
         "Glibc": [
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
@@ -169,6 +169,7 @@ enum Layers {
         "Sources/Core/MeshWire/Ring.swift",
         "Sources/Core/MeshWire/ByteSink.swift",
         "Sources/Core/MeshWire/Queue.swift",
+        "Sources/Core/MeshWire/SipHash.swift",
         "Sources/API/Huddle/Streams/Wakeup.swift",
         "Sources/API/Huddle/Messaging/Node+DirectPost.swift",
         "Sources/API/Huddle/Streams/TaskID.swift",

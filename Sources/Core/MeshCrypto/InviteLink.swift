@@ -50,14 +50,16 @@ package struct InviteLink: Sendable {
                 guard version == nil, value == "1" else { return nil }
                 version = value
             case "s":
-                guard secret == nil, var bytes = Base64URL.decode32(value) else { return nil }
+                guard secret == nil, var bytes = Sodium.bytes(base64URL: value, count: 32)
+                else { return nil }
                 secret = Secret(bytes.raw)
                 Sodium.wipe(&bytes)
             case "u":
                 guard isSingleUse == nil, value == "0" || value == "1" else { return nil }
                 isSingleUse = value == "1"
             case "f":
-                guard inviter == nil, let bytes = Base64URL.decode32(value) else { return nil }
+                guard inviter == nil, let bytes = Sodium.bytes(base64URL: value, count: 32)
+                else { return nil }
                 inviter = NodeID(bytes)
             case "a", "b":
                 // Versions that accept only near addresses ignore `b`.
@@ -79,9 +81,9 @@ package struct InviteLink: Sendable {
 
     /// The link as text; a secret.
     package var text: String {
-        var text = "huddle:?v=1&s=\(Base64URL.encode(secret.bytes.copied))"
+        var text = "huddle:?v=1&s=\(Sodium.base64URL(secret.bytes.copied))"
         if let isSingleUse { text += "&u=\(isSingleUse ? 1 : 0)" }
-        if let inviter { text += "&f=\(Base64URL.encode(inviter.bytes))" }
+        if let inviter { text += "&f=\(Sodium.base64URL(inviter.bytes))" }
         for address in addresses { text += "&\(address.isNear ? "a" : "b")=\(address)" }
         return text
     }
@@ -90,46 +92,4 @@ package struct InviteLink: Sendable {
 extension InviteLink: CustomReflectable {
     /// Shows nothing.
     package var customMirror: Mirror { Mirror(self, children: []) }
-}
-
-/// base64url without padding (RFC 4648 §5), for values of 32 bytes.
-enum Base64URL {
-    private static let symbols = Array(
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".utf8
-    )
-
-    static func encode(_ bytes: [UInt8]) -> String {
-        var output: [UInt8] = []
-        var bits: UInt32 = 0
-        var count: UInt32 = 0
-        for byte in bytes {
-            bits = (bits << 8 | UInt32(byte)) & 0xffff
-            count += 8
-            while count >= 6 {
-                count -= 6
-                output.append(symbols[Int(bits >> count & 63)])
-            }
-        }
-        if count > 0 { output.append(symbols[Int(bits << (6 - count) & 63)]) }
-        return String(decoding: output, as: UTF8.self)
-    }
-
-    /// The 32 bytes of 43 symbols; nil for any other length, symbol, or spare bits that are not zero.
-    static func decode32(_ text: some StringProtocol) -> [UInt8]? {
-        guard text.utf8.count == 43 else { return nil }
-        var output: [UInt8] = []
-        var bits: UInt32 = 0
-        var count: UInt32 = 0
-        for symbol in text.utf8 {
-            guard let value = symbols.firstIndex(of: symbol) else { return nil }
-            bits = (bits << 6 | UInt32(value)) & 0xffff
-            count += 6
-            if count >= 8 {
-                count -= 8
-                output.append(UInt8(truncatingIfNeeded: bits >> count))
-            }
-        }
-        guard bits & (1 << count - 1) == 0 else { return nil }
-        return output
-    }
 }

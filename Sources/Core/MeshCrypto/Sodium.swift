@@ -42,6 +42,38 @@ package enum Sodium {
     }
 }
 
+// MARK: - Base64
+
+extension Sodium {
+    /// Encodes as base64url without padding (RFC 4648 §5).
+    static func base64URL(_ bytes: [UInt8]) -> String {
+        let variant: Int32 = sodium_base64_VARIANT_URLSAFE_NO_PADDING
+        let size: Int = sodium_base64_encoded_len(bytes.count, variant)
+        var text: [CChar] = Array(repeating: 0, count: size)
+        _ = unsafe sodium_bin2base64(&text, size, bytes, bytes.count, variant)
+        return String(decoding: text.dropLast().map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
+    }
+
+    /// Decodes exactly `count` bytes; nil for another length, a foreign symbol, or spare bits that are not zero.
+    static func bytes(base64URL text: Substring, count: Int) -> [UInt8]? {
+        // libsodium 1.0.18 reads every byte above 127 as `_`.
+        guard text.utf8.allSatisfy({ $0 < 0x80 }) else { return nil }
+        var bytes: [UInt8] = Array(repeating: 0, count: count)
+        var length: Int = 0
+        let code: Int32 = unsafe sodium_base642bin(
+            &bytes,
+            count,
+            String(text),
+            text.utf8.count,
+            nil,
+            &length,
+            nil,
+            sodium_base64_VARIANT_URLSAFE_NO_PADDING
+        )
+        return code == 0 && length == count ? bytes : nil
+    }
+}
+
 // MARK: - Hashes
 
 extension Sodium {

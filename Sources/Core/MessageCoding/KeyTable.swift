@@ -128,9 +128,7 @@ extension ParsedMessage {
 
     /// The hash of a key, keyed by the whole message.
     func hash(ofKey key: RawSpan) -> UInt64 {
-        var hash = keyHash
-        hash.update(key)
-        return hash.finish()
+        SipHash.hash(key, key: hashKey)
     }
 
     /// Where the entry ends whose key is at `offset`.

@@ -14,10 +14,10 @@ final class ParsedMessage {
     /// The extents that 16 bits are too few for, by start: at most one in 255 bytes, since at most
     /// 256 containers stand around a byte.
     private var wideExtents: [Int: Int] = [:]
-    /// The hash of keys, keyed by the whole message.
-    private(set) lazy var keyHash: SipHash = {
+    /// The key with which the keys of maps are hashed; it depends on the whole message.
+    private(set) lazy var hashKey: SipHash.Key = {
         let key = SipHash.hash(bytes)
-        return SipHash(key0: key, key1: key.byteSwapped)
+        return (key, key.byteSwapped)
     }()
     /// The way that was walked last for a coding path.
     var trail: [PathStep] = []

@@ -63,10 +63,10 @@ struct SourceBuckets: Sendable {
     /// The keyed hash of the part of the address that names a source.
     private func hash(_ source: SocketAddress, salt: UInt64) -> UInt64 {
         let isWide = !source.isIPv4 && !source.isLoopback && source.high >> 48 != 0xfe80
-        var hash = SipHash(key0: key.0, key1: key.1 ^ salt)
-        hash.update(source.high)
-        hash.update(isWide ? 0 : source.low)
-        hash.update(source.isLoopback ? UInt64(source.port) : 0)
-        return hash.finish()
+        let port: UInt64 = source.isLoopback ? UInt64(source.port) : 0
+        return SipHash.hash(
+            words: [source.high, isWide ? 0 : source.low, port],
+            key: (key.0, key.1 ^ salt)
+        )
     }
 }

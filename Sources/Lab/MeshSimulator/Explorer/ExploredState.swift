@@ -151,10 +151,7 @@ struct ExploredState {
 
     /// Names the state: equal names, equal futures.
     var name: UInt64 {
-        var hash = SipHash()
-        for node in nodes { hash.update(node?.inputs ?? 0) }
-        for message in flight { hash.update(message.hash) }
-        return hash.finish()
+        SipHash.hash(words: nodes.map { $0?.inputs ?? 0 } + flight.map(\.hash))
     }
 
     func choices(_ options: Explorer.Options) -> [Choice] {
@@ -250,10 +247,8 @@ struct ExploredState {
     }
 
     private mutating func note(_ input: UInt64, to index: Int) {
-        var hash = SipHash()
-        hash.update(nodes[index]?.inputs ?? 0)
-        hash.update(input)
-        nodes[index]?.inputs = hash.finish()
+        let inputs: UInt64 = SipHash.hash(words: [nodes[index]?.inputs ?? 0, input])
+        nodes[index]?.inputs = inputs
     }
 
     // MARK: What a node says
@@ -303,11 +298,8 @@ struct ExploredState {
     private mutating func send(_ message: OutgoingMessage, from index: Int) {
         let to = Int(message.to.tag >> 56) - 1
         guard nodes.indices.contains(to), nodes[to] != nil else { return }
-        var hash = SipHash()
-        hash.update(UInt64(index))
-        hash.update(UInt64(to))
-        hash.update(message.bytes.raw)
-        let sent = Message(from: index, to: to, bytes: message.bytes, hash: hash.finish())
+        let hash: UInt64 = SipHash.hash(words: [UInt64(index), UInt64(to)], suffix: message.bytes)
+        let sent = Message(from: index, to: to, bytes: message.bytes, hash: hash)
         flight.removeAll { $0.from == index && $0.to == to && $0.code == sent.code }
         flight.append(sent)
     }

@@ -60,13 +60,10 @@ struct ConsensusEndpoint: ~Copyable {
             UInt64(node) << 32 | UInt64(incarnation)
         )
         let random = ProcessKind.ephemeral.incarnation(random: generator.next())
-        var tag = SipHash()
-        tag.update(UInt64(node))
-        tag.update(random)
         process = ProcessID(
             nodeID: Self.nodeID(UInt16(other ?? node)),
             incarnation: random,
-            tag: tag.finish()
+            tag: SipHash.hash(words: [UInt64(node), random])
         )
         var configuration = ConsensusConfiguration(room: .zero)
         configuration.policy = policy

@@ -124,11 +124,10 @@ package final class ConsensusProcess: MeshProcess {
 
     /// A fast digest of 32 bytes; a run needs no resistance against people.
     static func digest(_ bytes: [UInt8]) -> Digest {
-        var hash = SipHash()
-        hash.update(bytes.raw)
+        var input: [UInt8] = bytes
         func next() -> UInt64 {
-            hash.update(0 as UInt64)
-            return hash.finish()
+            input.append(littleEndian: 0 as UInt64)
+            return SipHash.hash(input.raw)
         }
         return Digest(words: (next(), next(), next(), next()))
     }
