@@ -53,7 +53,7 @@ import Testing
         Row(address: "https://[::ffff:7f00:1]/", reason: "non-public IP address"),
         Row(address: "https://[64:ff9b::7f00:1]/", reason: "non-public IP address"),
         Row(address: "https://[2002:7f00:1::]/", reason: "non-public IP address"),
-        Row(address: "https://[::ffff:127.0.0.1]/", reason: "not a valid IP address"),
+        Row(address: "https://[::ffff:127.0.0.1]/", reason: "non-public IP address"),
         Row(address: "https://[fe80::1%25eth0]/", reason: "obfuscated"),
         Row(address: "https://2130706433/", reason: "obfuscated"),
         Row(address: "https://0x7f000001/", reason: "obfuscated"),

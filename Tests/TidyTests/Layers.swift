@@ -112,6 +112,7 @@ enum Layers {
 
     /// For each module the modules of the system that it may import.
     static let foreignImports: [String: Set<String>] = [
+        "MeshWire": ["Glibc"],
         "MeshSimulator": ["Synchronization"],
         "MeshNet": ["Glibc", "Synchronization"],
         "MeshStore": ["Glibc", "Synchronization"],
@@ -155,7 +156,7 @@ enum Layers {
         ],
         "Glibc": [
             "Sources/System/MeshNet/LinuxCalls.swift", "Sources/System/MeshStore/FileCalls.swift",
-            "Sources/System/MeshStore/FilePath.swift",
+            "Sources/System/MeshStore/FilePath.swift", "Sources/Core/MeshWire/SocketAddress.swift",
             "Sources/System/MeshStore/FileAttributes.swift",
             "Sources/CLI/HuddleCommand/", "Sources/CLI/HuddleConsole/", "Sources/Lab/HuddleLab/",
             "Sources/Lab/HuddleBench/", "Sources/CLI/HuddleDesktop/", "Sources/CLI/HuddleWeb/",
@@ -170,6 +171,7 @@ enum Layers {
         "Sources/Core/MeshWire/ByteSink.swift",
         "Sources/Core/MeshWire/Queue.swift",
         "Sources/Core/MeshWire/SipHash.swift",
+        "Sources/Core/MeshWire/SocketAddress.swift",
         "Sources/API/Huddle/Streams/Wakeup.swift",
         "Sources/API/Huddle/Messaging/Node+DirectPost.swift",
         "Sources/API/Huddle/Streams/TaskID.swift",

@@ -1,3 +1,5 @@
+import Glibc
+
 /// An IPv4 or IPv6 address and a UDP port.
 ///
 /// IPv4 addresses are kept in the mapped form `::ffff:a.b.c.d`, so that one comparison serves both.
@@ -88,52 +90,32 @@ extension SocketAddress {
     ///
     /// `nil` for anything else; host names are not looked up.
     public init?(_ text: some StringProtocol) {
-        if text.hasPrefix("[") {
-            guard let end = text.firstIndex(of: "]") else { return nil }
-            let rest = text[text.index(after: end)...]
-            guard rest.hasPrefix(":"), let port = UInt16(rest.dropFirst()) else { return nil }
-            let inside = text[text.index(after: text.startIndex)..<end]
-            let parts = inside.split(separator: "%", omittingEmptySubsequences: false)
-            guard let first = parts.first, parts.count <= 2, let groups = Self.groups(first) else {
-                return nil
-            }
-            var scope: UInt32 = 0
-            if parts.count == 2 {
-                guard let number = UInt32(parts[1]) else { return nil }
-                scope = number
-            }
-            let words = groups.map(UInt64.init)
-            self.init(
-                high: words[0] << 48 | words[1] << 32 | words[2] << 16 | words[3],
-                low: words[4] << 48 | words[5] << 32 | words[6] << 16 | words[7],
-                scope: scope,
-                port: port
-            )
-        } else {
-            let parts = text.split(separator: ":", omittingEmptySubsequences: false)
-            guard parts.count == 2, let port = UInt16(parts[1]) else { return nil }
-            let octets = parts[0].split(separator: ".", omittingEmptySubsequences: false)
-            let bytes = octets.compactMap { UInt8($0) }
-            guard octets.count == 4, bytes.count == 4 else { return nil }
+        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[colon...].dropFirst())
+        else { return nil }
+        let host: Substring = Substring(text[..<colon])
+        guard host.hasPrefix("["), host.hasSuffix("]") else {
+            guard let bytes = Self.parse(host, family: AF_INET) else { return nil }
             self.init(bytes[0], bytes[1], bytes[2], bytes[3], port: port)
+            return
         }
+        let parts: [Substring] = host.dropFirst().dropLast()
+            .split(separator: "%", maxSplits: 1, omittingEmptySubsequences: false)
+        guard let bytes = Self.parse(parts[0], family: AF_INET6),
+            let scope = parts.count == 2 ? UInt32(parts[1]) : 0
+        else { return nil }
+        self.init(
+            high: bytes[..<8].reduce(0) { $0 << 8 | UInt64($1) },
+            low: bytes[8...].reduce(0) { $0 << 8 | UInt64($1) },
+            scope: scope,
+            port: port
+        )
     }
 
-    private static func groups(_ text: some StringProtocol) -> [UInt16]? {
-        func plain(_ part: some StringProtocol) -> [UInt16]? {
-            guard !part.isEmpty else { return [] }
-            let fields = part.split(separator: ":", omittingEmptySubsequences: false)
-            let groups = fields.compactMap { $0.count <= 4 ? UInt16($0, radix: 16) : nil }
-            return groups.count == fields.count ? groups : nil
-        }
-        let pairs = zip(text.indices, text.indices.dropFirst())
-        guard let gap = pairs.first(where: { text[$0] == ":" && text[$1] == ":" }) else {
-            return plain(text).flatMap { $0.count == 8 ? $0 : nil }
-        }
-        guard let head = plain(text[..<gap.0]),
-            let tail = plain(text[text.index(after: gap.1)...]),
-            head.count + tail.count < 8
-        else { return nil }
-        return head + [UInt16](repeating: 0, count: 8 - head.count - tail.count) + tail
+    /// Returns 16 bytes that begin with the address, in network order.
+    private static func parse(_ host: Substring, family: Int32) -> [UInt8]? {
+        // C would ignore what follows a zero byte.
+        guard !host.utf8.contains(0) else { return nil }
+        var bytes: [UInt8] = Array(repeating: 0, count: 16)
+        return unsafe inet_pton(family, String(host), &bytes) == 1 ? bytes : nil
     }
 }

@@ -76,7 +76,7 @@ public struct CampaignRules: Hashable, Sendable {
         }
         // As browsers do: a host whose last part is a number is an address in one of several notations.
         if CampaignHost.endsInNumber(host) {
-            guard let address = SocketAddress("\(host):1"), CampaignHost.isDotted(host) else {
+            guard let address = SocketAddress("\(host):1") else {
                 throw reject("its host is an obfuscated IP address")
             }
             if !allowLocal, !address.isPublic {
@@ -172,13 +172,6 @@ enum CampaignHost {
         guard let last = host.split(separator: ".").last else { return false }
         return last.allSatisfy(\.isNumber)
             || last.hasPrefix("0x") && last.dropFirst(2).allSatisfy(\.isHexDigit)
-    }
-
-    /// Whether it is four numbers without leading zeros.
-    static func isDotted(_ host: String) -> Bool {
-        let parts = host.split(separator: ".", omittingEmptySubsequences: false)
-        return parts.count == 4
-            && parts.allSatisfy { part in UInt8(part).map { "\($0)" == part } ?? false }
     }
 
     /// Whether it is found on a local network alone: no dot, or an ending that stands for that
