@@ -85,6 +85,8 @@ let package = Package(
         // Without `pkgConfig`, which would warn library users about packages that only the CLI needs.
         .systemLibrary(name: "CQREncode", path: "Sources/System/CQREncode"),
         .systemLibrary(name: "CMicrohttpd", path: "Sources/System/CMicrohttpd"),
+        .systemLibrary(name: "CArchive", path: "Sources/System/CArchive"),
+        .systemLibrary(name: "CText", path: "Sources/System/CText"),
         .systemLibrary(name: "CGnuTLS", path: "Sources/System/CGnuTLS"),
         .target(name: "CWebAssets", path: "Sources/CLI/CWebAssets", exclude: ["Page"]),
         .systemLibrary(name: "CSystemd", path: "Sources/System/CSystemd"),
@@ -146,7 +148,8 @@ let package = Package(
             ]
         ),
         layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus", "MeshStore"]),
-        layer("CLI/HuddleConsole", ["Huddle", "MeshWire"]),
+        layer("CLI/HuddleText", ["CText"]),
+        layer("CLI/HuddleConsole", ["HuddleText", "Huddle", "MeshWire"]),
         layer(
             "CLI/HuddleDesktop",
             ["CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire"]
@@ -158,7 +161,7 @@ let package = Package(
         layer(
             "CLI/HuddleDaemon",
             [
-                "HuddleMeasurement",
+                "HuddleMeasurement", "HuddleText",
                 "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
                 "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
             ]
@@ -172,7 +175,8 @@ let package = Package(
             [
                 "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleControl", "Huddle",
                 "HuddleConsole", "HuddleMedia", "MeshPlayback", "MeshTimeline", "MeshContent",
-                "MeshCrypto", "MeshEngine", "MeshNet", "MeshStore", "MeshWire",
+                "MeshCrypto", "MeshEngine", "MeshNet", "MeshStore", "MeshWire", "CArchive",
+                "HuddleText",
             ]
         ),
         layer(
@@ -216,7 +220,7 @@ let package = Package(
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
                 "MeshWire",
                 "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "MeshContent", "CBuildInfo",
-                "HuddleMeasurement", "MeshScenarios", "DaemonSimulator",
+                "HuddleMeasurement", "MeshScenarios", "DaemonSimulator", "HuddleText",
             ],
             path: "Sources/CLI/HuddleCommand",
             swiftSettings: house
@@ -339,7 +343,7 @@ let package = Package(
             "CommandTests",
             [
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
-                "HuddleMeasurement", "HuddleLab", "HuddleDaemon",
+                "HuddleMeasurement", "HuddleLab", "HuddleDaemon", "HuddleText",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire", "NextLevelNode",
             ],
@@ -404,7 +408,7 @@ let package = Package(
             "HuddleMediaTests",
             [
                 "HuddleMedia", "Huddle", "MeshPlayback", "MeshNet", "MeshStore", "MeshTimeline",
-                "MeshWire",
+                "MeshWire", "HuddleText",
             ]
         ),
         tests(

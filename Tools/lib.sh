@@ -5,10 +5,11 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root" || exit 1
 
 # What a build needs and what only some tests use, as Debian and Ubuntu name it.
-needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev pkg-config)
+needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev libsqlite3-dev libsystemd-dev
+    libarchive-dev libuchardet-dev pkg-config)
 test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
-    chromium chromium-driver python3-selenium tshark tcpdump gcc uchardet libarchive-tools systemd
+    chromium chromium-driver python3-selenium tshark tcpdump gcc xdg-user-dirs systemd
     iputils-ping iperf3 redis-server redis-sentinel etcd-server)
 
 # The latest release, whose public API must keep working, and the commit whose files are not linted.
@@ -75,6 +76,8 @@ has_package() {
     libqrencode-dev) pkg-config --exists libqrencode 2>/dev/null || [ -e /usr/include/qrencode.h ] ;;
     libmicrohttpd-dev) pkg-config --exists libmicrohttpd 2>/dev/null || [ -e /usr/include/microhttpd.h ] ;;
     libgnutls28-dev) pkg-config --exists gnutls 2>/dev/null || [ -e /usr/include/gnutls/x509.h ] ;;
+    libarchive-dev) pkg-config --exists libarchive 2>/dev/null || [ -e /usr/include/archive.h ] ;;
+    libuchardet-dev) pkg-config --exists uchardet 2>/dev/null || [ -e /usr/include/uchardet/uchardet.h ] ;;
     chromium-driver) command -v chromedriver ;;
     python3-selenium) /usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
     node-typescript) command -v tsc ;;
@@ -87,7 +90,7 @@ has_package() {
     python3-pip | python3-pytest | python3-setuptools | python3-wheel) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;;
     iproute2) command -v ip ;;
     iputils-ping) command -v ping ;;
-    libarchive-tools) command -v bsdtar ;;
+    xdg-user-dirs) command -v xdg-user-dir ;;
     zbar-tools) command -v zbarimg ;;
     groff-base) command -v groff ;;
     openssh-server) [ -x /usr/sbin/sshd ] ;;

@@ -5,13 +5,14 @@
 enum Layers {
     /// For each module the modules of the package that it may import.
     static let imports: [String: Set<String>] = [
+        "CArchive": [],
         "CBuildInfo": [],
         "CGnuTLS": [],
         "CWebAssets": [],
         "HuddleWeb": [
             "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleConsole", "HuddleControl",
             "HuddleMedia", "Huddle", "MeshPlayback", "MeshTimeline", "MeshContent", "MeshCrypto",
-            "MeshEngine", "MeshNet", "MeshStore", "MeshWire",
+            "MeshEngine", "MeshNet", "MeshStore", "MeshWire", "CArchive", "HuddleText",
         ],
         "CLinux": [],
         "CMicrohttpd": [],
@@ -19,6 +20,8 @@ enum Layers {
         "CSodium": [],
         "CSQLite": [],
         "CSystemd": [],
+        "CText": [],
+        "HuddleText": ["CText"],
         "HuddleDesktop": [
             "CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire",
         ],
@@ -55,7 +58,7 @@ enum Layers {
             "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MessageCoding",
             "MeshMessaging", "MeshTimeline", "MeshWire", "CConcurrency",
         ],
-        "HuddleConsole": ["Huddle", "MeshWire"],
+        "HuddleConsole": ["HuddleText", "Huddle", "MeshWire"],
         "HuddleMeasurement": [
             "Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire",
         ],
@@ -63,7 +66,7 @@ enum Layers {
             "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshWire",
         ],
         "HuddleDaemon": [
-            "HuddleMeasurement",
+            "HuddleMeasurement", "HuddleText",
             "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
             "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
         ],
@@ -88,7 +91,7 @@ enum Layers {
             "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
             "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine", "MeshNet",
             "MeshStore", "MeshFaults", "HuddleDesktop", "HuddleSQLite", "HuddleWeb", "CBuildInfo",
-            "HuddleMeasurement", "MeshScenarios", "DaemonSimulator",
+            "HuddleMeasurement", "MeshScenarios", "DaemonSimulator", "HuddleText",
             "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshSession", "MeshContent",
             "MeshPlayback", "MessageCoding", "MeshTimeline", "MeshWire",
         ],
@@ -120,6 +123,7 @@ enum Layers {
         "MessageCoding": ["FoundationEssentials"],
         "Huddle": ["FoundationEssentials", "Observation", "Synchronization"],
         "HuddleConsole": ["Foundation", "Glibc", "Synchronization"],
+        "HuddleText": ["Foundation", "Glibc"],
         "HuddleDesktop": ["Glibc", "Synchronization"],
         "HuddleWeb": ["Foundation", "Glibc", "Synchronization"],
         "HuddleLab": ["Foundation", "Glibc", "Synchronization"],
@@ -160,6 +164,7 @@ enum Layers {
             "Sources/System/MeshStore/FileAttributes.swift",
             "Sources/CLI/HuddleCommand/", "Sources/CLI/HuddleConsole/", "Sources/Lab/HuddleLab/",
             "Sources/Lab/HuddleBench/", "Sources/CLI/HuddleDesktop/", "Sources/CLI/HuddleWeb/",
+            "Sources/CLI/HuddleText/",
         ],
     ]
 
@@ -195,6 +200,9 @@ enum Layers {
         "Sources/CLI/HuddleWeb/HTTP/OpenFile.swift",
         "Sources/CLI/HuddleWeb/Site/QRCode.swift",
         "Sources/CLI/HuddleWeb/Site/WebAsset.swift",
+        "Sources/CLI/HuddleWeb/Site/ZipWriter.swift",
+        "Sources/CLI/HuddleText/Charset.swift",
+        "Sources/CLI/HuddleText/UTF8Locale.swift",
         "Sources/CLI/HuddleDesktop/Bus.swift",
         "Sources/CLI/HuddleDesktop/ServiceManager.swift",
     ]
