@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 private let hasBrowser =
-    ["chromedriver", "zbarimg", "openssl", "uchardet", "bsdtar"].allSatisfy {
+    ["chromedriver", "zbarimg", "openssl"].allSatisfy {
         TestFilm.find($0) != nil
     }
     && FileManager.default.fileExists(atPath: "/usr/lib/python3/dist-packages/selenium")
@@ -15,7 +15,7 @@ private let hasBrowser =
     .serialized,
     .enabled(
         if: hasBrowser && TestFilm.isPossible,
-        "needs chromium-driver, python3-selenium, zbar-tools, openssl, uchardet, bsdtar, ffmpeg and mpv"
+        "needs chromium-driver, python3-selenium, zbar-tools, openssl, ffmpeg and mpv"
     )
 )
 struct BrowserTests {

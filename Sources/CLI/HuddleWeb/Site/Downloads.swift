@@ -64,19 +64,7 @@ extension HTTPResponse {
         folder name: String,
         read: @escaping @Sendable (UInt64) throws -> ArraySlice<UInt8>
     ) throws(HTTPError) {
-        let options: [String] = [
-            "-c", "-f", "-", "-b", "1", "--format", "zip", "--options", "compression=store", "@-",
-        ]
-        let tool: Tool? = try? Tool("bsdtar", options) { write in
-            var archive: TarArchive = TarArchive(named: name, read: read)
-            try archive.write(to: write)
-        }
-        guard let tool else {
-            throw HTTPError(501, "the host needs bsdtar (libarchive-tools) to send a folder")
-        }
-        self.init(file: name + ".zip", type: "application/zip") { _ in
-            guard let bytes = try tool.read(within: .milliseconds(100)) else { return [] }
-            return bytes.isEmpty ? nil : bytes[...]
-        }
+        let writer: ZipWriter = try ZipWriter(FolderReader(named: name, read: read))
+        self.init(file: name + ".zip", type: "application/zip") { _ in try writer.read()[...] }
     }
 }
