@@ -1,5 +1,6 @@
 import Foundation
 import HuddleMedia
+import HuddleText
 import MeshStore
 import Testing
 
@@ -23,14 +24,18 @@ import Testing
         .file(folder / FilePath(name), subtitles: subtitles.map { folder / FilePath($0) })
     }
 
+    private func expand(_ targets: [MediaTarget], limit: Int) throws -> [MediaTarget] {
+        try MediaTarget.expand(targets, limit: limit, decode: Charset.decode)
+    }
+
     @Test("a folder gives its media in natural order") func directory() throws {
         #expect(
-            try MediaTarget.expand([.file(folder)], limit: 9) == [
+            try expand([.file(folder)], limit: 9) == [
                 file("e2.mkv"), file("e10.mkv"), file("more/é.mp3"),
             ]
         )
         #expect(throws: MediaItemError.tooMany(limit: 2)) {
-            try MediaTarget.expand([.file(folder)], limit: 2)
+            try expand([.file(folder)], limit: 2)
         }
     }
 
@@ -39,7 +44,7 @@ import Testing
     {
         let names = ["cover.jpg", "e10.mkv", "e2.en.srt", "e2.mkv"]
         #expect(
-            try MediaTarget.expand(names.map { file($0) }, limit: 9) == [
+            try expand(names.map { file($0) }, limit: 9) == [
                 file("e10.mkv"), file("e2.mkv", "e2.en.srt"),
             ]
         )
@@ -64,17 +69,38 @@ import Testing
     func playlist(name: String, text: String, encoding: String.Encoding) throws {
         try write(name, #require(text.data(using: encoding)))
         #expect(
-            try MediaTarget.expand([file(name)], limit: 9) == [
+            try expand([file(name)], limit: 9) == [
                 file("e2.mkv"), file("more/é.mp3"), .address("http://a/b"),
             ]
         )
     }
 
+    @Test(
+        "a short playlist finds its file, in an old character set and in UTF-8",
+        arguments: [
+            ("Кино - Группа крови.mp3", String.Encoding.windowsCP1251),
+            ("El niño.avi", .isoLatin1), ("café.mkv", .utf8), ("café.mkv", .utf16),
+        ]
+    )
+    func characterSet(name: String, encoding: String.Encoding) throws {
+        try write(name, Data([1]))
+        try write("a.m3u", #require("\(name)\r\n".data(using: encoding)))
+        #expect(try expand([file("a.m3u")], limit: 9) == [file(name)])
+    }
+
+    @Test("a playlist can name a file whose name is not UTF-8") func rawName() throws {
+        let name = FilePath(Array("caf".utf8) + [0xe9] + Array(".mkv".utf8))
+        let path = try (folder / FilePath("e2.mkv"))
+            .rename(toUnused: FileName(name, isFolder: false))
+        try write("a.m3u", Data(name.bytes))
+        #expect(try expand([file("a.m3u")], limit: 9) == [.file(path)])
+    }
+
     @Test("HLS stays one item, and a playlist that names itself ends") func special() throws {
         try write("a.m3u8", Data("#EXTM3U\n#EXT-X-VERSION:3\ne2.mkv\n".utf8))
-        #expect(try MediaTarget.expand([file("a.m3u8")], limit: 9) == [file("a.m3u8")])
+        #expect(try expand([file("a.m3u8")], limit: 9) == [file("a.m3u8")])
         try write("b.m3u", Data(String(repeating: "b.m3u\n", count: 1000).utf8))
-        #expect(throws: MediaItemError.self) { try MediaTarget.expand([file("b.m3u")], limit: 9) }
+        #expect(throws: MediaItemError.self) { try expand([file("b.m3u")], limit: 9) }
     }
 
     @Test("names and URLs reach mpv in a form that JSON can carry") func encoding() throws {

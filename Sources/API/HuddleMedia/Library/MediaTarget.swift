@@ -23,9 +23,12 @@ package enum MediaTarget: Hashable, Sendable {
     ]
 
     /// Replaces folders and playlists by their items, and gives subtitles to the films beside them.
+    ///
+    /// `decode` turns a playlist into text; detecting its character set needs a library that this module must not.
     package static func expand(
         _ targets: [MediaTarget],
-        limit: Int
+        limit: Int,
+        decode: ([UInt8]) -> String
     ) throws(MediaItemError) -> [MediaTarget] {
         var (items, subtitles): ([MediaTarget], [FilePath]) = ([], [])
         let hasMedia: Bool = targets.contains {
@@ -35,14 +38,16 @@ package enum MediaTarget: Hashable, Sendable {
             guard case .file(let path, _) = target,
                 hasMedia || subtitleTypes.contains(type(of: path))
             else {
-                try target.add(to: &items, limit: limit, depth: 0)
+                try target.add(to: &items, limit: limit, depth: 0, decode: decode)
                 continue
             }
             if subtitleTypes.contains(type(of: path)) {
                 subtitles.append(path)
             } else if !otherTypes.contains(type(of: path)) {
                 // A folder that a glob picks up need not hold media.
-                do { try target.add(to: &items, limit: limit, depth: 0) } catch .noMedia {}
+                do {
+                    try target.add(to: &items, limit: limit, depth: 0, decode: decode)
+                } catch .noMedia {}
             }
         }
         guard !items.isEmpty else { throw .noMedia(subtitles.first?.description ?? "") }
@@ -72,7 +77,12 @@ package enum MediaTarget: Hashable, Sendable {
         String(decoding: path.nameParts.suffix.dropFirst(), as: UTF8.self).lowercased()
     }
 
-    private func add(to items: inout [MediaTarget], limit: Int, depth: Int) throws(MediaItemError) {
+    private func add(
+        to items: inout [MediaTarget],
+        limit: Int,
+        depth: Int,
+        decode: ([UInt8]) -> String
+    ) throws(MediaItemError) {
         guard items.count <= limit else { return }
         switch self {
         case .address(let address):
@@ -80,19 +90,24 @@ package enum MediaTarget: Hashable, Sendable {
             items.append(self)
         case .file(let path, _):
             let (count, children): (Int, [MediaTarget]?) = (
-                items.count, try Self.children(of: path)
+                items.count, try Self.children(of: path, decode: decode)
             )
             guard let children else { return items.append(self) }
             guard depth < 16 else {
                 throw .unreadable("\(path)", "it contains itself, or is nested too deeply")
             }
-            for child in children { try child.add(to: &items, limit: limit, depth: depth + 1) }
+            for child in children {
+                try child.add(to: &items, limit: limit, depth: depth + 1, decode: decode)
+            }
             if items.count == count, depth == 0 { throw .noMedia("\(path)") }
         }
     }
 
     /// The entries of a folder or a playlist; `nil` for any other file.
-    private static func children(of path: FilePath) throws(MediaItemError) -> [MediaTarget]? {
+    private static func children(
+        of path: FilePath,
+        decode: ([UInt8]) -> String
+    ) throws(MediaItemError) -> [MediaTarget]? {
         do throws(FileError) {
             let real: FilePath = try path.resolved()
             if case .directory = try real.kind() {
@@ -107,43 +122,14 @@ package enum MediaTarget: Hashable, Sendable {
             }
             let isList: Bool = playlistTypes.contains(type(of: path))
             let bytes: [UInt8] = try real.read(isList ? 1 << 20 : 1)
-            if !bytes.isEmpty { return isList ? entries(of: bytes, in: path) : nil }
+            if !bytes.isEmpty {
+                guard isList else { return nil }
+                return PlaylistParser(folder: path.parent, isPLS: type(of: path) == "pls")
+                    .entries(of: decode(bytes), storedAs: bytes)
+            }
         } catch {
             throw MediaItemError(error, path)
         }
         throw .empty("\(path)")
-    }
-
-    /// Parses M3U or PLS; returns `nil` for HLS, whose entries are segments of one film.
-    private static func entries(of bytes: [UInt8], in list: FilePath) -> [MediaTarget]? {
-        var text: [UInt8] = Array(bytes.trimmingPrefix([0xef, 0xbb, 0xbf]))
-        if bytes.starts(with: [0xff, 0xfe]) {
-            let units: [UInt16] = stride(from: 2, to: bytes.count - 1, by: 2).map {
-                UInt16(bytes[$0]) | UInt16(bytes[$0 + 1]) << 8
-            }
-            text = Array(String(decoding: units, as: UTF16.self).utf8)
-        }
-        guard !text.contains(Array("#EXT-X-".utf8)) else { return nil }
-        return text.split { $0 == 0x0a || $0 == 0x0d }.compactMap { row in
-            var line: ArraySlice<UInt8> = row.drop { $0 <= 0x20 }
-            while let last = line.last, last <= 0x20 { line.removeLast() }
-            if type(of: list) == "pls" {
-                guard line.map({ $0 | 0x20 }).starts(with: "file".utf8) else { return nil }
-                line = line.drop { $0 != 0x3d }.dropFirst().drop { $0 <= 0x20 }
-            }
-            guard let first = line.first, first != 0x23 else { return nil }
-            let name: String = String(decoding: line, as: UTF8.self)
-            if name.hasPrefix("file://") {
-                return .file(FilePath(percentEncoded: String(name.dropFirst(7))))
-            }
-            if name.contains("://") { return .address(name) }
-            // Lists from Windows have backslashes, and old ones are in Latin-1.
-            let slashed: [UInt8] = line.map { $0 == 0x5c ? 0x2f : $0 }
-            let latin: String = String(slashed.map { Character(Unicode.Scalar($0)) })
-            let paths: [FilePath] = [FilePath(line), FilePath(slashed), FilePath(latin)].map {
-                list.parent / $0
-            }
-            return .file(paths.first { (try? $0.kind()) != nil } ?? paths[0])
-        }
     }
 }

@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleMedia
+import HuddleText
 import MeshFaults
 import MeshPlayback
 import MeshStore
@@ -106,7 +107,11 @@ struct WatchPlan {
                 : word.contains("://") ? .address(word) : .file(path)
         }
         do {
-            return try MediaTarget.expand(named, limit: PlaybackState.playlistLimit)
+            return try MediaTarget.expand(
+                named,
+                limit: PlaybackState.playlistLimit,
+                decode: Charset.decode
+            )
         } catch {
             throw Failure(error)
         }

@@ -1,6 +1,7 @@
 import Foundation
 import Huddle
 import HuddleConsole
+import HuddleText
 import Synchronization
 
 /// Gives a film's subtitles as a JSON array of ``SubtitleCue``.
@@ -23,7 +24,7 @@ final class SubtitleReader: Sendable {
     /// Reads a subtitle file in any common format and character set; some count frames at the film's rate.
     func file(_ stream: ContentStream, frameRate: String?) throws -> [UInt8] {
         try cached("\(stream.attachment.id)") {
-            let text: [UInt8] = Self.utf8(try Self.contents(of: stream))
+            let text: [UInt8] = Array(Charset.decode(try Self.contents(of: stream)).utf8)
             // ffmpeg refuses this option for the other formats.
             if let frameRate,
                 let cues = try? Self.convert(text, as: "microdvd -subfps \(frameRate)")
@@ -47,16 +48,6 @@ final class SubtitleReader: Sendable {
             throw HTTPError(501, "the host needs ffmpeg to show subtitles")
         }
         return try tool.readAll().split(separator: 0x0a).compactMap(SubtitleCue.init(event:))
-    }
-
-    private static func utf8(_ bytes: [UInt8]) -> [UInt8] {
-        guard let charset = charset(of: bytes) else { return bytes }
-        let converter: Tool? = try? Tool(
-            "iconv",
-            ["-c", "-f", charset, "-t", "UTF-8"],
-            input: bytes
-        )
-        return (try? converter?.readAll()) ?? bytes
     }
 
     /// Reads one part of an embedded track, with the film's own timestamps.
@@ -132,16 +123,5 @@ final class SubtitleReader: Sendable {
             _ = waitReadable([], within: .milliseconds(10))
         }
         return bytes
-    }
-
-    /// The name of a text's character set for iconv, or `nil` for UTF-8.
-    private static func charset(of bytes: [UInt8]) -> String? {
-        if bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff]) {
-            return "UTF-16"
-        }
-        guard String(validating: bytes, as: UTF8.self) == nil else { return nil }
-        let answer: [UInt8] = (try? Tool("uchardet", [], input: bytes).readAll()) ?? []
-        let name: String = String(decoding: answer.prefix { $0 != 0x0a }, as: UTF8.self)
-        return name.isEmpty || name.hasPrefix("unknown") ? "WINDOWS-1252" : name
     }
 }

@@ -1,0 +1,22 @@
+import Foundation
+import HuddleText
+import Testing
+
+@Suite("Character sets and widths", .sideBySide) struct TextTests {
+    @Test(arguments: [String.Encoding.utf8, .utf16LittleEndian, .utf16BigEndian])
+    func byteOrderMarkIsDropped(encoding: String.Encoding) throws {
+        let data = try #require("\u{feff}Amélie\r\n".data(using: encoding))
+        #expect(Charset.decode(Array(data)) == "Amélie\r\n")
+    }
+
+    @Test(arguments: ["", "café", "Straße", "😀"])
+    func shortUTF8IsUnchanged(text: String) {
+        #expect(Charset.decode(Array(text.utf8)) == text)
+    }
+
+    @Test func textAfterAnInvalidByteIsKept() {
+        let text = String(repeating: "été ", count: 10_000)
+        let bytes: [UInt8] = Array("\u{feff}".utf8) + [0xff] + Array(text.utf8)
+        #expect(Charset.decode(bytes) == text)
+    }
+}
