@@ -25,8 +25,15 @@ struct BackupTests {
         #expect(
             try new[0].shell("huddle values get icon --no-newline | od -An -tx1") == " 00 ff 0a\n"
         )
-        let wide = "huddle values list --json | iconv -f UTF-8 -t UTF-16 | huddle values import -"
-        #expect(try new[0].shell(wide) == "imported 3 values\n")
+        try new[0].shell("huddle values list --json | iconv -f UTF-8 -t UTF-16 >wide.json")
+        for command in [
+            "huddle values import wide.json", "huddle values import - <wide.json",
+            #"{ printf '\xef\xbb\xbf'; huddle values list --json; } | huddle values import -"#,
+        ] {
+            #expect(try new[0].shell(command) == "imported 3 values\n", "\(command)")
+        }
+        let piped = try new[0].shell("cat wide.json | huddle values import - 2>&1 || test $? = 2")
+        #expect(piped.contains("it is not UTF-8"))
     }
 
     @Test("1,024 values are replaced in one write, which reaches the others and survives a crash")

@@ -85,7 +85,7 @@ import Testing
             ("burst 15kB police 2mbit", "police 2000000bit/s burst 15000B"),
             ("police 2mbit", "police 2000000bit/s burst 65536B"),
             ("loss gemodel 10%", "ge 10%/90%/100%/0%"),
-            ("\u{feff}Loss: 5 %;\r\nDELAY\u{a0}20 MS ± 5 ms", "loss 5% delay 20ms jitter 5ms"),
+            ("Loss: 5 %;\r\nDELAY\u{a0}20 MS ± 5 ms", "loss 5% delay 20ms jitter 5ms"),
             ("sudo tc qdisc add dev eth0 root netem delay 1s", "delay 1s"),
         ]
     )

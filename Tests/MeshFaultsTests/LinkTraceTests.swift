@@ -61,9 +61,9 @@ import Testing
     }
 
     @Test(
-        "line ends, a byte order mark, spaces and comments change nothing",
+        "line ends, spaces and comments change nothing",
         arguments: [
-            "1\r\n3\r\n", "1\r3", "\u{feff}1\n\n 3\t\n\n", "# generated\n01 # first\n3",
+            "1\r\n3\r\n", "1\r3", "1\n\n 3\t\n\n", "# generated\n01 # first\n3",
         ]
     )
     func spelling(text: String) throws { #expect(try trace(text) == trace("1\n3\n")) }

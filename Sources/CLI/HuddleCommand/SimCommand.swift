@@ -2,6 +2,7 @@ import Foundation
 import Huddle
 import HuddleConsole
 import HuddleLab
+import HuddleText
 import MeshSimulator
 import MeshWire
 
@@ -33,12 +34,10 @@ enum SimCommand {
             let bytes = try? FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
                 .readToEnd() ?? Data()
         else { throw .usage("cannot read '\(path)': \(systemMessage(errno))", command: "sim") }
-        // Some editors add a byte order mark and carriage returns, or save UTF-16.
-        let isWide: Bool = bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff])
-        let wide: String? = isWide ? String(data: bytes, encoding: .utf16) : nil
-        let text = (wide ?? String(decoding: bytes, as: UTF8.self)).replacing(/\r\n|\r/, with: "\n")
+        // Comments may be in any character set.
+        let text = Charset.decode(Array(bytes)).replacing(/\r\n|\r/, with: "\n")
         do {
-            return try parser(String(text.trimmingPrefix("\u{feff}")))
+            return try parser(text)
         } catch {
             throw .usage("\(path): \(error)", command: "sim")
         }

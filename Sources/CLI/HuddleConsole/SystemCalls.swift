@@ -123,6 +123,15 @@ package func openForReading(_ path: String) -> Int32? {
     return descriptor < 0 ? nil : descriptor
 }
 
+/// The size of the file behind a descriptor; `nil` if it is not a regular file.
+package func regularFileSize(_ descriptor: Int32) -> Int? {
+    var status: stat = stat()
+    guard unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
+        return nil
+    }
+    return status.st_size
+}
+
 /// If stderr is the file at `path` and has outgrown `limit`, renames it to `PATH.1` and starts a new one.
 func rotateErrorFile(_ path: String, above limit: Int) {
     var (own, named): (stat, stat) = (stat(), stat())

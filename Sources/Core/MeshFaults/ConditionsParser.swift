@@ -93,7 +93,7 @@ package struct ConditionsParser {
             )
         }
         return FaultUnits.joiningUnits(
-            text.split { $0.isWhitespace || ",;:=±\u{feff}".contains($0) }
+            text.split { $0.isWhitespace || ",;:=±".contains($0) }
         )
     }
 

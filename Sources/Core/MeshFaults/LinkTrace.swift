@@ -17,7 +17,7 @@ package struct LinkTrace: Hashable, Sendable {
     /// Reads one time per line; blank lines and comments that begin with `#` are skipped.
     package init(name: String, parsing bytes: [UInt8]) throws(FaultSyntaxError) {
         var times: [Int32] = []
-        var (start, number): (Int, Int) = (bytes.starts(with: [0xef, 0xbb, 0xbf]) ? 3 : 0, 0)
+        var (start, number): (Int, Int) = (0, 0)
         func error(_ reason: String) -> FaultSyntaxError {
             FaultSyntaxError(key: "trace", reason: "\(name):\(max(number, 1)): \(reason)")
         }

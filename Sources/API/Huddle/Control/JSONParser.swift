@@ -49,7 +49,6 @@ struct JSONParser {
             depthLimit: depthLimit,
             arrayLimit: arrayLimit
         )
-        if bytes.starts(with: [0xef, 0xbb, 0xbf]) { parser.offset = 3 }
         let value: JSON = try parser.value(depth: 0)
         parser.skipSpaces()
         guard parser.offset == bytes.count else { throw .syntax }

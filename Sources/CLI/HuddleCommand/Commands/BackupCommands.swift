@@ -9,6 +9,7 @@ import MeshStore
 enum BackupCommands {
     /// The bytes of encoded values in one request; a single value may take more, and still fits a line.
     private static let requestBytes: Int = 64 << 10
+    private static let unchanged: String = "no value was changed"
 
     static func export(to path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
         let request: Request = .listValues(
@@ -46,13 +47,18 @@ enum BackupCommands {
     }
 
     static func `import`(from path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
-        let name: String = path == "-" ? "standard input" : path.printable
-        let contents: [UInt8] = try read(path, name: name)
+        let file: TextFile = TextFile(path: path, byteLimit: ValueBackup.byteLimit, hint: unchanged)
+        let contents: String = try file.read()
         let backup: ValueBackup
         do {
             backup = try ValueBackup(parsing: contents)
         } catch {
-            throw unusable("cannot import \(name): \(error.reason.printable)")
+            throw Failure(
+                "file",
+                "cannot import \(file.name): \(error.reason.printable)",
+                hint: unchanged,
+                exit: ExitCode.usage
+            )
         }
         let client: ControlClient = try invocation.connect()
         var part: [JSON] = []
@@ -93,7 +99,8 @@ enum BackupCommands {
         _ invocation: Invocation
     ) throws(Failure) {
         guard case .file? = try? FilePath(argument: path).kind(),
-            let old = try? ValueBackup(parsing: read(path, name: path))
+            let text = try? TextFile(path: path, byteLimit: ValueBackup.byteLimit).read(),
+            let old = try? ValueBackup(parsing: text)
         else { return }
         let keys: Set<[UInt8]> = Set(new.values.map { Array($0.key.utf8) })
         let lost: Int = old.values.count { !keys.contains(Array($0.key.utf8)) }
@@ -141,33 +148,6 @@ enum BackupCommands {
         } catch {
             throw Failure("file", "cannot write \(path.printable): \(systemMessage(error.code))")
         }
-    }
-
-    private static func read(_ path: String, name: String) throws(Failure) -> [UInt8] {
-        guard let descriptor = path == "-" ? dup(STDIN_FILENO) : openForReading(path) else {
-            throw unusable("cannot read \(name): \(systemMessage(errno))")
-        }
-        defer { close(descriptor) }
-        var size: Int = 0
-        if path != "-", case .file(let bytes, _)? = try? FilePath(argument: path).kind() {
-            size = Int(clamping: bytes)
-        }
-        var contents: [UInt8] = []
-        contents.reserveCapacity(min(size, ValueBackup.byteLimit))
-        while max(size, contents.count) <= ValueBackup.byteLimit {
-            try Signals.check()
-            guard waitReadable([descriptor], within: .milliseconds(100))[0] else { continue }
-            guard let part = readSome(descriptor, limit: 1 << 16) else {
-                throw unusable("cannot read \(name): \(systemMessage(errno))")
-            }
-            if part.isEmpty { return contents }
-            contents += part
-        }
-        throw unusable("cannot import \(name): it has more than \(ValueBackup.byteLimit >> 20) MiB")
-    }
-
-    private static func unusable(_ message: String) -> Failure {
-        Failure("file", message, hint: "no value was changed", exit: ExitCode.usage)
     }
 
     private static func counted(_ count: Int) -> String {

@@ -2,6 +2,7 @@ import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import HuddleText
 import MeshCrypto
 import MeshEngine
 
@@ -131,8 +132,7 @@ enum JoinCommand {
                 exit: ExitCode.usage
             )
         }
-        let text = String(decoding: bytes, as: UTF8.self).trimmingPrefix("\u{feff}")
-        return text.split(whereSeparator: \.isNewline).map { String($0).trimmed }
+        return Charset.decode(bytes).split(whereSeparator: \.isNewline).map { String($0).trimmed }
             .first { !$0.isEmpty && !$0.hasPrefix("#") } ?? ""
     }
 

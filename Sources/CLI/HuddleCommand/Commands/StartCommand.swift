@@ -54,29 +54,9 @@ enum StartCommand {
 
     /// The JSON of a file; `-` is the standard input.
     private static func read(_ path: String) throws(Failure) -> JSON {
-        let name = path == "-" ? "standard input" : path.printable
-        let descriptor = path == "-" ? 0 : openForReading(path)
-        guard let descriptor else {
-            throw Failure(
-                "file",
-                "cannot read \(name): \(systemMessage(errno))",
-                exit: ExitCode.usage
-            )
-        }
-        defer { if path != "-" { close(descriptor) } }
-        // What is longer has no place in a request; one byte more tells that it is.
-        let limit = ControlMessage.lineBytesMaximum
-        var bytes: [UInt8] = []
-        while bytes.count <= limit {
-            guard let more = readSome(descriptor, limit: limit + 1 - bytes.count) else {
-                throw Failure("file", "cannot read \(name)", exit: ExitCode.usage)
-            }
-            if more.isEmpty { break }
-            bytes += more
-        }
-        guard bytes.count <= limit else {
-            throw Failure("file", "\(name) is larger than \(limit) bytes", exit: ExitCode.usage)
-        }
+        // What is longer has no place in a request.
+        let file: TextFile = TextFile(path: path, byteLimit: ControlMessage.lineBytesMaximum)
+        let bytes: [UInt8] = Array(try file.read().utf8)
         do {
             return try JSON(parsing: bytes, uniqueKeys: true)
         } catch {
@@ -87,7 +67,11 @@ enum StartCommand {
                 case .tooDeep(let offset):
                     "nesting exceeds \(JSON.depthMaximum) levels at byte \(offset)"
                 }
-            throw Failure("file", "\(name) is not valid JSON: \(reason)", exit: ExitCode.usage)
+            throw Failure(
+                "file",
+                "\(file.name) is not valid JSON: \(reason)",
+                exit: ExitCode.usage
+            )
         }
     }
 }

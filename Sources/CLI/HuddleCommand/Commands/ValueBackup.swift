@@ -1,4 +1,3 @@
-import Foundation
 import Huddle
 import HuddleConsole
 import HuddleControl
@@ -41,8 +40,8 @@ struct ValueBackup {
 
 extension ValueBackup {
     /// Reads a backup, or the output of `huddle values list --json`.
-    init(parsing bytes: [UInt8]) throws(Problem) {
-        let json: JSON = try Self.parse(bytes)
+    init(parsing text: String) throws(Problem) {
+        let json: JSON = try Self.parse(text)
         if let version = json["version"], version.whole != Self.version {
             throw Problem(
                 reason: "it has version \(version), and this Huddle reads version \(Self.version)"
@@ -82,25 +81,16 @@ extension ValueBackup {
         self.values = values
     }
 
-    /// Accepts the byte order marks that Windows editors and PowerShell write.
-    private static func parse(_ bytes: [UInt8]) throws(Problem) -> JSON {
-        let isWide: Bool = bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff])
-        guard
-            let text = isWide
-                ? String(bytes: bytes, encoding: .utf16).map({ Array($0.utf8) }) : bytes
-        else {
-            throw Problem(reason: "it is not UTF-8")
-        }
+    private static func parse(_ text: String) throws(Problem) -> JSON {
         let limit: Int = Values.Usage.largest.keyLimit
         do {
-            return try JSON(parsing: text, uniqueKeys: true, arrayLimit: limit)
+            return try JSON(parsing: Array(text.utf8), uniqueKeys: true, arrayLimit: limit)
         } catch {
             let reason: String =
                 switch error {
                 case .repeatedKey: "an object has the same field twice"
                 case .tooManyElements:
                     "it has more than \(limit) values, and a session holds \(limit)"
-                case _ where String(validating: text, as: UTF8.self) == nil: "it is not UTF-8"
                 case .syntax, .tooDeep: "it is not complete, valid JSON"
                 }
             throw Problem(reason: reason)

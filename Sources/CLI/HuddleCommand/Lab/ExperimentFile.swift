@@ -50,25 +50,7 @@ enum ExperimentFile {
         func failure(_ message: String) -> Failure {
             Failure("file", message.printable, exit: ExitCode.usage)
         }
-        guard let descriptor = openForReading(path) else {
-            throw failure("cannot open \(path): \(systemMessage(errno))")
-        }
-        defer { close(descriptor) }
-        var data: Data = Data()
-        while data.count <= Experiment.byteLimit {
-            guard let bytes = readSome(descriptor, limit: 1 << 16) else {
-                throw failure("cannot read \(path): \(systemMessage(errno))")
-            }
-            if bytes.isEmpty { break }
-            data += bytes
-        }
-        guard data.count <= Experiment.byteLimit else {
-            throw failure("\(path) is larger than 1 MiB")
-        }
-        let isWide: Bool = data.starts(with: [0xff, 0xfe]) || data.starts(with: [0xfe, 0xff])
-        guard let text = String(data: data, encoding: isWide ? .utf16 : .utf8) else {
-            throw failure("\(path) is not valid text; save it as UTF-8")
-        }
+        let text: String = try TextFile(path: path, byteLimit: Experiment.byteLimit).read()
         do {
             let experiment: Experiment = try Experiment(parsing: text, folder: folder(of: path))
             for warning in experiment.warnings {

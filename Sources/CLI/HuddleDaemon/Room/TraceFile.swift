@@ -1,4 +1,5 @@
 import Foundation
+import HuddleText
 package import MeshFaults
 
 /// The contents of a trace file, which can be passed to another machine.
@@ -9,7 +10,7 @@ package struct TraceFile: Codable, Sendable {
 
     package var byteCount: Int { contents.count }
 
-    /// Reads a regular file in UTF-8 or UTF-16; a relative name is below `folder`.
+    /// Reads a regular file in any character set; a relative name is below `folder`.
     package init(_ name: String, in folder: String = ".") throws(FaultSyntaxError) {
         let url: URL = URL(filePath: name.hasPrefix("/") ? name : "\(folder)/\(name)")
             .resolvingSymlinksInPath()
@@ -28,13 +29,9 @@ package struct TraceFile: Codable, Sendable {
         else {
             throw error("cannot read \(name); check its permissions")
         }
-        let isWide: Bool = data.starts(with: [0xff, 0xfe]) || data.starts(with: [0xfe, 0xff])
         self.name = name
-        guard !isWide || data.count <= LinkTrace.byteLimit else {
-            throw error("\(name) is larger than 16 MiB")
-        }
-        contents =
-            isWide ? String(data: data, encoding: .utf16).map { Data($0.utf8) } ?? data : data
+        // The parser refuses a file that is too large, which decoding could shrink below the limit.
+        contents = data.count > LinkTrace.byteLimit ? data : Data(Charset.decode(Array(data)).utf8)
     }
 
     package func parse() throws(FaultSyntaxError) -> LinkTrace {

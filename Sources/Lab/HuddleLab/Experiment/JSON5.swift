@@ -50,7 +50,7 @@ private struct Parser {
         let unix: String = text.split(separator: "\r\n", omittingEmptySubsequences: false).joined(
             separator: "\n"
         )
-        rest = unix.unicodeScalars.drop { $0 == "\u{feff}" }.map(Character.init)[...]
+        rest = unix.unicodeScalars.map(Character.init)[...]
     }
 
     func error(_ message: String) -> FileError {
