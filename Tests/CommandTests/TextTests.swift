@@ -1,8 +1,11 @@
 import Foundation
+import HuddleConsole
 import HuddleDaemon
 import HuddleText
 import MeshFaults
 import Testing
+
+@testable import HuddleCommand
 
 @Suite("Character sets and widths", .sideBySide) struct TextTests {
     @Test(arguments: [String.Encoding.utf8, .utf16LittleEndian, .utf16BigEndian])
@@ -29,5 +32,24 @@ import Testing
         defer { try? FileManager.default.removeItem(at: url) }
         let expected = try LinkTrace(name: url.path, parsing: Array("1\n3\n".utf8))
         #expect(try TraceFile(url.path).parse() == expected)
+    }
+
+    @Test(arguments: [("abc", 3), ("映画", 4), ("e\u{301}", 1), ("😀", 2)])
+    func width(text: String, columns: Int) {
+        #expect(text.displayWidth == columns)
+        #expect(text.padded(6).displayWidth == 6)
+    }
+
+    @Test func wideCharactersAreNotSplit() {
+        #expect("a映画".prefix(columns: 4) == "a映")
+        #expect("映画a".suffix(columns: 4) == "画a")
+        #expect("a".prefix(columns: -1).isEmpty)
+    }
+
+    @Test func gridAlignsWideAndStyledCells() {
+        var grid = Grid()
+        grid.add(["映画", "1"])
+        grid.add(["\u{1b}[31mam\u{1b}[0m", "2"])
+        #expect(grid.text == "映画  1\n\u{1b}[31mam\u{1b}[0m    2")
     }
 }

@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+import HuddleText
 import MeshWire
 package import Synchronization
 
@@ -101,12 +102,12 @@ extension String {
 
     /// The text with spaces behind it up to `width` columns.
     package func padded(_ width: Int) -> String {
-        self + String(repeating: " ", count: max(0, width - count))
+        self + String(repeating: " ", count: max(0, width - displayWidth))
     }
 
     /// The text with spaces before it up to `width` columns.
     package func leading(_ width: Int) -> String {
-        String(repeating: " ", count: max(0, width - count)) + self
+        String(repeating: " ", count: max(0, width - displayWidth)) + self
     }
 }
 

@@ -1,4 +1,5 @@
 import HuddleConsole
+import HuddleText
 
 /// Lines of cells in aligned columns.
 struct Grid {
@@ -20,33 +21,25 @@ struct Grid {
     var text: String {
         let columns = lines.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
-            lines.map { column < $0.count ? visibleCount($0[column]) : 0 }.max() ?? 0
+            lines.map { column < $0.count ? width(of: $0[column]) : 0 }.max() ?? 0
         }
         let rendered = lines.enumerated().map { index, cells in
             var line = ""
             for (column, cell) in cells.enumerated() {
                 line += cell
                 guard column < cells.count - 1 else { break }
-                line += String(repeating: " ", count: widths[column] - visibleCount(cell) + 2)
+                line += String(repeating: " ", count: widths[column] - width(of: cell) + 2)
             }
             return hasHeading && index == 0 ? Style.dim(line) : line
         }
         return rendered.joined(separator: "\n")
     }
 
-    /// Characters a reader sees: without the escape sequences of ``Style``.
-    private func visibleCount(_ text: String) -> Int {
-        var count = 0
-        var inEscape = false
-        for character in text {
-            if character == "\u{1b}" {
-                inEscape = true
-            } else if inEscape {
-                inEscape = character != "m"
-            } else {
-                count += 1
-            }
+    /// The columns of a cell, without the escape sequences of ``Style``.
+    private func width(of cell: String) -> Int {
+        let parts: [Substring] = cell.split(separator: "\u{1b}", omittingEmptySubsequences: false)
+        return parts.dropFirst().reduce(String(parts[0]).displayWidth) { sum, part in
+            sum + String(part.unicodeScalars.drop { $0 != "m" }.dropFirst()).displayWidth
         }
-        return count
     }
 }

@@ -1,5 +1,6 @@
 import Glibc
 import HuddleConsole
+import HuddleText
 
 /// A line on standard error with a transfer's progress, rate and time left.
 ///
@@ -25,7 +26,7 @@ struct TransferMeter {
         }
         let line: String = (parts + [note?.printable].compactMap(\.self)).joined(separator: " · ")
         if isLive {
-            writeAll("\r\u{1b}[K\(line.prefix(terminalWidth() - 1))".utf8, to: 2)
+            writeAll("\r\u{1b}[K\(line.prefix(columns: terminalWidth() - 1))".utf8, to: 2)
         } else if now >= nextPrint {
             nextPrint = now + .seconds(5)
             Terminal.log(line)

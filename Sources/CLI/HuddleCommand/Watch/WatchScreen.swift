@@ -1,6 +1,7 @@
 import Glibc
 import Huddle
 import HuddleConsole
+import HuddleText
 
 /// The terminal of `huddle watch`: lines that stay, and one below them that changes; or JSON, a line an event.
 @MainActor
@@ -46,9 +47,8 @@ final class WatchScreen {
     /// Shows the chat message that is being typed, or the status again for `nil`.
     func prompt(_ draft: String?) {
         if draft != nil || isPrompting {
-            // Wide characters take two columns.
             replaceStatus(
-                draft.map { "say: " + $0.printable.suffix(max(terminalWidth() / 2 - 4, 1)) } ?? ""
+                draft.map { "say: " + $0.printable.suffix(columns: terminalWidth() - 6) } ?? ""
             )
         }
         isPrompting = draft != nil
@@ -56,7 +56,7 @@ final class WatchScreen {
 
     private func replaceStatus(_ status: String) {
         // A line that wraps could not be taken back.
-        let status = String(status.prefix(terminalWidth() - 1))
+        let status = String(status.prefix(columns: terminalWidth() - 1))
         guard isLive, status != self.status else { return }
         self.status = status
         Terminal.show("\r\u{1b}[K" + status)
