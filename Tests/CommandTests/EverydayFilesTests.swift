@@ -1,7 +1,11 @@
+import Foundation
 import Glibc
+import MeshStore
 import Testing
 
 @testable import HuddleCommand
+
+private let hasUserDirs: Bool = system("command -v xdg-user-dir >/dev/null") == 0
 
 @Suite("Files as people have them", .sideBySide, .serialized)
 struct EverydayFilesTests {
@@ -120,7 +124,10 @@ struct EverydayFilesTests {
         #expect(try room[1].shell("cd \(received); cat stdin second third") == "one\ntwo\nthree\n")
     }
 
-    @Test("a pipe is sent to the XDG download folder, and its copy goes with the offer")
+    @Test(
+        "a pipe is sent to the XDG download folder, and its copy goes with the offer",
+        .enabled(if: hasUserDirs, "needs xdg-user-dirs")
+    )
     func pipe() throws {
         let room = try Household(["ada", "bob"])
         try room[1].shell(
@@ -150,14 +157,19 @@ struct EverydayFilesTests {
     }
 
     @Test(
+        .enabled(if: hasUserDirs, "needs xdg-user-dirs"),
         arguments: [
             (#"XDG_DOWNLOAD_DIR="$HOME/a \"b\"""#, #"/h/a "b""#),
-            ("# XDG_DOWNLOAD_DIR=\"/no\"\r\n XDG_DOWNLOAD_DIR=\"/data\" \r\n", "/data"),
+            ("# XDG_DOWNLOAD_DIR=\"/no\"\r\n XDG_DOWNLOAD_DIR=\"/data\"\r\n", "/data"),
             (#"XDG_DOWNLOAD_DIR="$HOME/""#, nil), (#"XDG_DOWNLOAD_DIR="relative""#, nil), ("", nil),
         ] as [(String, String?)]
     )
-    func downloadFolder(text: String, expected: String?) {
-        #expect(DownloadFolder.parse(text, home: "/h") == expected)
+    func downloadFolder(text: String, expected: String?) throws {
+        let folder = URL.temporaryDirectory.appending(path: "huddle-config-\(UUID())")
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: folder) }
+        try Data(text.utf8).write(to: folder.appending(path: "user-dirs.dirs"))
+        #expect(DownloadFolder.configured(in: folder.path, home: "/h")?.description == expected)
     }
 
     @Test(

@@ -1,3 +1,4 @@
+import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
@@ -9,13 +10,12 @@ enum DownloadFolder {
     static var standard: FilePath {
         if let folder = Directories.nodeHome { return FilePath(folder + "/downloads") }
         let home: String = environment("HOME") ?? Directories.userHome ?? "."
+        // The specification says to ignore a relative path.
         let folder: String? = environment("XDG_CONFIG_HOME").flatMap {
             $0.hasPrefix("/") ? $0 : nil
         }
-        let file: FilePath? = try? FilePath("\(folder ?? home + "/.config")/user-dirs.dirs")
-            .resolved()
-        let text: String = String(decoding: (try? file?.read(65_536)) ?? [], as: UTF8.self)
-        return FilePath(argument: (parse(text, home: home) ?? home + "/Downloads") + "/Huddle")
+        let downloads: FilePath? = configured(in: folder ?? home + "/.config", home: home)
+        return (downloads ?? FilePath(argument: home + "/Downloads")) / FilePath("Huddle")
     }
 
     /// That of the running node, or else the standard one.
@@ -25,15 +25,24 @@ enum DownloadFolder {
         return status?.node.downloadFolder.map(FilePath.init(percentEncoded:)) ?? standard
     }
 
-    /// Reads the download folder from `user-dirs.dirs`, where the home folder itself means none.
-    static func parse(_ text: String, home: String) -> String? {
-        let values: [Substring] = text.trimmingPrefix("\u{feff}").split(whereSeparator: \.isNewline)
-            .compactMap {
-                $0.prefixMatch(of: /\s*XDG_DOWNLOAD_DIR\s*=\s*"((?:[^"\\]|\\.)*)"/)?.1
-            }
-        guard let value = values.last, value != "$HOME", value != "$HOME/" else { return nil }
-        let isRelative: Bool = value.hasPrefix("$HOME/")
-        let path: Substring = value.dropFirst(isRelative ? 5 : 0).replacing(/\\(.)/) { $0.1 }
-        return path.hasPrefix("/") ? (isRelative ? home : "") + path : nil
+    /// Asks `xdg-user-dir`, which prints the home folder if there is no download folder.
+    static func configured(in configuration: String, home: String) -> FilePath? {
+        guard let pipe = try? makePipe() else { return nil }
+        defer { close(pipe.reading) }
+        let child: ChildProcess? = try? ChildProcess.start(
+            ["DOWNLOAD"],
+            program: "xdg-user-dir",
+            environment: ["HOME=\(home)", "XDG_CONFIG_HOME=\(configuration)"],
+            output: .descriptor(pipe.writing),
+            errors: .nothing
+        )
+        close(pipe.writing)
+        guard let child else { return nil }
+        var output: [UInt8] = []
+        while let bytes = readSome(pipe.reading), !bytes.isEmpty { output += bytes }
+        _ = waitForChild(child.id)
+        let path: FilePath = FilePath(output.prefix { $0 != 0x0a && $0 != 0x0d })
+        let isHome: Bool = [home, home + "/"].contains(path.description)
+        return path.bytes.first == 0x2f && !isHome ? path : nil
     }
 }
