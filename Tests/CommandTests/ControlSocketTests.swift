@@ -31,8 +31,9 @@ struct ControlSocketTests {
             code: "fault",
             because: "no value"
         ),
-        Row(line: #"{"op": "fault.set", "cut": ["nobody"]}"#, code: "noPeer", because: "no peer"),
-        Row(line: #"{"op": "fault.set", "cut": "8"}"#, code: "request", because: "no list"),
+        Row(line: #"{"op": "fault.set", "partition": ["zed"]}"#, code: "noPeer", because: "no peer"),
+        Row(line: #"{"op": "fault.set", "partition": "8"}"#, code: "request", because: "no list"),
+        Row(line: #"{"op": "fault.set", "cut": ["8"]}"#, code: "request", because: "a synonym"),
         Row(line: #"{"op": "subscribe", "topic": "x"}"#, code: "request", because: "no such topic"),
         Row(
             line: String(repeating: "[", count: 5000),

@@ -84,7 +84,7 @@ struct InstrumentTests {
     @Test("a cut follows a peer that restarts on another port, until it is removed")
     func cut() throws {
         try withRoom { ada, ben in
-            try ada.shell("huddle fault set --cut ben")
+            try ada.shell("huddle fault set --partition ben")
             try ben.shell("huddle down; huddle up --loopback --detach")
             // With a slow disk, the node looks for the others for longer than `up` waits.
             try ben.eventually("huddle values set k v")

@@ -8,7 +8,7 @@ struct LabHuntTests {
     /// A power cut of all nodes loses writes, because they have no disks.
     private static let forgetful = """
         { duration: "9s", nodes: 3, workload: [{ kind: "state", rate: "5/s" }], expect: ["state.lost_writes == 0"],
-          room: { consistency: "available", durable: false }, faults: { kinds: ["pause", "link", "power-cut"], count: 4 } }
+          room: { policy: "available", durable: false }, faults: { kinds: ["pause", "link", "power-cut"], count: 4 } }
         """
 
     /// Counts its starts in its folder, and a check that fails if a node has started twice.

@@ -19,7 +19,7 @@ struct LabVerdictTests {
         let failing: [String]
     }
 
-    private static let majority = #"room: { consistency: "majority" },"#
+    private static let majority = #"room: { policy: "majority" },"#
 
     private static func kills(_ nodes: String..., at time: String) -> String {
         nodes.map { #"{ at: "\#(time)", fault: "kill", node: "\#($0)" }"# }.joined(separator: ",")

@@ -49,7 +49,7 @@ struct LongRunningRoomTests {
     func minority() throws {
         let room = try Household(["ada", "bob", "cy"], roomOptions: Self.majority)
         for home in room.homes.prefix(2) {
-            try home.shell("huddle fault set --cut cy")
+            try home.shell("huddle fault set --partition cy")
         }
         let removal = try room[2].run("remove", "ada")
         #expect(removal.code == 1 && removal.errors.contains("huddle adopt"), "\(removal.errors)")

@@ -160,8 +160,8 @@ struct NodeTests {
         try #require(try anna.run("values", "set", "colour", "red").code == 0)
         try #require(try ben.run("values", "get", "colour").output == "red\n")
 
-        try #require(try anna.run("fault", "set", "--cut", "\(ports[1])").code == 0)
-        try #require(try ben.run("fault", "set", "--cut", "\(ports[0])").code == 0)
+        try #require(try anna.run("fault", "set", "--partition", "\(ports[1])").code == 0)
+        try #require(try ben.run("fault", "set", "--partition", "\(ports[0])").code == 0)
         func room(_ home: Home) throws -> [String: Any] {
             try home.run("status", "--json").json["room"] as? [String: Any] ?? [:]
         }

@@ -18,13 +18,17 @@ struct OfflineNameTests {
         try room[0].eventually("huddle peers | grep 'bob .* offline'")
         try room[0].eventually("huddle files list | grep 'note .* bob '")
         #expect(try room[0].shell("huddle keys verify \(bob)").contains("member bob"))
-        #expect(try room[0].shell("huddle fault set --cut bob; huddle fault clear").contains("bob"))
+        #expect(
+            try room[0].shell("huddle fault set --partition bob; huddle fault clear").contains(
+                "bob"
+            )
+        )
         let waiting = try room[0].startShell("huddle send pay --to bob").finish()
         #expect(waiting.code == 4 && waiting.errors.contains("bob is unreachable"))
 
         try room[2].shell("huddle down; huddle up --detach --loopback --name bob --accept all")
         try room[0].eventually("huddle status | grep \"'bob' has the key \(cy.prefix(8))\"")
-        for command in ["send more --to", "remove", "ping", "perf", "fault set --cut"] {
+        for command in ["send more --to", "remove", "ping", "perf", "fault set --partition"] {
             let outcome = try room[0].startShell("huddle \(command) bob").finish()
             #expect(outcome.code == 2, "\(command)")
             #expect(outcome.errors.contains("\(bob.prefix(8)) (bob, verified, offline)"))
@@ -38,7 +42,7 @@ struct OfflineNameTests {
     func conflictAuthors() throws {
         let room = try Household(["ada", "bob"])
         try room[0].eventually("huddle peers | grep bob")
-        try room[0].shell("huddle fault set --cut bob")
+        try room[0].shell("huddle fault set --partition bob")
         for (index, value) in ["red", "blue"].enumerated() {
             try room[index].eventually("huddle status --json | grep '\"viewSize\":1'")
             try room[index].eventually("huddle values set colour \(value)")

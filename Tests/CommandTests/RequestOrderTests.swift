@@ -21,7 +21,7 @@ struct RequestOrderTests {
             let key = "k\(random.next() % 2)"
             switch random.next() % 9 {
             case 0:
-                requests.append(.setFault(cut: nil, conditions: "delay 1ms"))
+                requests.append(.setFault(partition: nil, conditions: "delay 1ms"))
                 hasFault = true
             case 1:
                 requests.append(.clearFaults(cutsOnly: nil))
@@ -126,7 +126,7 @@ struct RequestOrderTests {
         )
         try pipeline([.startSession(activity: "game")], on: ada)
         try room[1].eventually("huddle sessions | grep game")
-        try pipeline([.setFault(cut: nil, conditions: "delay 20ms")], on: ada)
+        try pipeline([.setFault(partition: nil, conditions: "delay 20ms")], on: ada)
         let writes = try ["1", "2"].map {
             try bob.send(.setValue(key: "k", value: $0, session: "game"))
         }
@@ -144,7 +144,7 @@ struct RequestOrderTests {
         do {
             let client = try ControlClient(path: room[0].socket)
             for _ in 0..<20 {
-                _ = try client.send(.setFault(cut: nil, conditions: "delay 1ms"))
+                _ = try client.send(.setFault(partition: nil, conditions: "delay 1ms"))
                 _ = try client.send(.clearFaults(cutsOnly: nil))
             }
             _ = try client.send(.setValue(key: "done", value: "yes"))

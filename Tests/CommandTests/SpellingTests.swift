@@ -1,18 +1,21 @@
 import Foundation
 import Testing
 
-@Suite("Common and older spellings in faults and experiments", .sideBySide)
+@Suite("The words for faults in commands and experiments", .sideBySide)
 struct SpellingTests {
-    @Test("--partition and --cut set the same rule", arguments: ["--partition", "--cut"])
-    func partition(option: String) throws {
+    @Test("--partition sets a rule, and --cut is an unknown option")
+    func partition() throws {
         let room = try Household(["ada", "bob"])
         try room[0].eventually("huddle peers | grep bob")
-        let rules: String = try room[0].shell("huddle fault set \(option) bob")
+        let refusal: Program.Outcome = try room[0].run("fault", "set", "loss 1%", "--cut", "bob")
+        #expect(refusal.code == 2 && refusal.errors.contains("--cut"))
+        #expect(try !room[0].shell("huddle fault list").contains("loss"))
+        let rules: String = try room[0].shell("huddle fault set --partition bob")
         #expect(rules.contains("packets to and from bob: cut off"))
-        #expect(try room[0].run("fault", "list", option, "bob").code == 2)
+        #expect(try room[0].run("fault", "list", "--partition", "bob").code == 2)
     }
 
-    @Test("policy and consistency select the same room, and exclude each other")
+    @Test("policy selects the room's policy, and consistency is an unknown key")
     func policy() throws {
         let home = try Home()
         defer { home.remove() }
@@ -26,11 +29,10 @@ struct SpellingTests {
                 """
             )
         }
-        let common: Program.Outcome = try run("policy: 'majority'")
-        #expect(common.code == 0)
-        #expect(try run("consistency: 'majority'").output == common.output)
-        #expect(try run("policy: 'available'").output != common.output)
-        let both: Program.Outcome = try run("policy: 'majority', consistency: 'available'")
-        #expect(both.code == 2 && both.errors.contains("'policy' is given twice"))
+        let majority: Program.Outcome = try run("policy: 'majority'")
+        #expect(majority.code == 0)
+        #expect(try run("policy: 'available'").output != majority.output)
+        let refusal: Program.Outcome = try run("consistency: 'majority'")
+        #expect(refusal.code == 2 && refusal.errors.contains("unknown key 'consistency'"))
     }
 }

@@ -73,7 +73,7 @@ struct WordsTests {
         let home = try Home()
         defer { home.remove() }
         try up(home, "--room", "hall", "--name", "anna")
-        let own = try home.run("fault", "set", "--cut", "anna")
+        let own = try home.run("fault", "set", "--partition", "anna")
         #expect(own.code == 2)
         #expect(own.errors.contains("is this node; specify a peer"), "\(own.errors)")
         let spared = try home.run("fault", "set", "loss 0%", "--to", "9")

@@ -110,7 +110,7 @@ struct AudienceTests {
         try await bob.participant.run { [path] in
             try await bob.sharing.serve(offer, from: FileSource(FilePath(path)))
         }
-        await ada.participant.crash()
+        await ada.participant.kill()
         #expect(try await eve.load(offer) == bytes)
     }
 }

@@ -23,7 +23,7 @@ struct JournalTests {
             try await mine.add(bytes, metadata: ["title": "den"])
         }
         await party.simulation.advance(by: .seconds(20))
-        await party.participants[0].crash()
+        await party.participants[0].kill()
         await party.simulation.advance(by: .seconds(40))
 
         let late = try await party.simulation.participant("C")

@@ -63,12 +63,12 @@ struct MachineFaultTests {
         #expect(await call.value == false)
     }
 
-    @Test("a cut drops one direction until it is healed")
+    @Test("a one-way partition drops one direction until it is healed")
     func cut() async throws {
         let room = try await TestRoom(of: 2)
         var readers: [MailboxSequence<Message>] = []
         for session in room.sessions { readers.append(await session.messages(mode: .unreliable)) }
-        room.network.cut(from: room.members[0], to: room.members[1])
+        room.network.partition(from: room.members[0], to: room.members[1])
         for session in room.sessions { try session.post([1], mode: .unreliable) }
         await room.advance(0.1)
         #expect(readers.map { $0.drain().count } == [1, 0])
@@ -77,23 +77,6 @@ struct MachineFaultTests {
         for session in room.sessions { try session.post([2], mode: .unreliable) }
         await room.advance(0.1)
         #expect(readers.map { $0.drain().count } == [1, 1])
-    }
-
-    @Test("kill and a one-way partition give the same run as their older spellings")
-    func spellings() async throws {
-        func run(_ fault: @MainActor (TestRoom) async -> Void) async throws -> String {
-            let room = try await TestRoom(of: 3)
-            await fault(room)
-            await room.advance(3)
-            return "\(room.simulation.fingerprint)"
-        }
-        let killed = try await run { await $0.members[2].kill() }
-        let crashed = try await run { await $0.members[2].crash() }
-        let split = try await run { $0.network.partition(from: $0.members[0], to: $0.members[1]) }
-        let cut = try await run { $0.network.cut(from: $0.members[0], to: $0.members[1]) }
-        let calm = try await run { _ in }
-        #expect(killed == crashed && killed != calm)
-        #expect(split == cut && split != calm)
     }
 
     @Test("the minority of a majority room refuses writes")

@@ -54,7 +54,7 @@ struct SimulationTests {
                 }
             }
             _ = try await (one, two)
-            await party.participants[2].crash()
+            await party.participants[2].kill()
             await party.simulation.advance(by: .seconds(40))
             return (
                 await party.transcript, party.simulation.fingerprint, party.simulation.elapsed
@@ -112,7 +112,7 @@ struct SimulationTests {
         try await party.simulation.settle(within: .seconds(5))
         #expect(party.simulation.participants.filter(\.isGone).count == 1)
 
-        await party.participants[1].crash()
+        await party.participants[1].kill()
         await party.simulation.advance(by: .seconds(60))
         #expect(await party.programs[0].present.count == 1)
         #expect(await party.programs[0].session?.state == .joined)

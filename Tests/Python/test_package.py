@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import huddle
+import huddle.aio
 from huddle.cluster import Cluster
 from support import ROOT, run
 
@@ -56,17 +57,16 @@ def test_members_and_faults(mesh):
     ada.impair("delay 1ms", to=member, seconds=600)
     assert [(rule["peer"], rule["conditions"]) for rule in ada.faults()] == [("bob", "delay 1ms")]
     ada.clear_faults()
-    ada.cut("bob")
+    ada.partition("bob")
     mesh.wait_until(lambda: not ada.members()[0].is_present)
     with pytest.raises(huddle.HuddleError, match="did you mean loss"):
         mesh.impair("los 5%")
 
 
-def test_partition_and_cut_set_the_same_rule(mesh):
+def test_the_method_and_the_request_set_the_same_partition(mesh):
     ada, bob = mesh.start("ada", "bob")
-    for block in (lambda: ada.partition(bob, seconds=600), lambda: ada.cut(bob, seconds=600),
-                  lambda: ada.request("fault.set", partition=["bob"], duration="600s"),
-                  lambda: ada.request("fault.set", cut=["bob"], duration="600s")):
+    for block in (lambda: ada.partition(bob, seconds=600),
+                  lambda: ada.request("fault.set", partition=["bob"], duration="600s")):
         block()
         rule, = ada.faults()
         assert (rule["peer"], rule["direction"], rule.get("conditions")) == ("bob", "both", None)
@@ -170,7 +170,11 @@ def test_a_fault_that_would_do_nothing_is_refused(mesh):
         with pytest.raises(ValueError):
             mesh.partition(*groups)
     with pytest.raises(ValueError):
-        ada.cut([])
+        ada.partition([])
+    for others in {}, {"conditions": "delay 1ms"}, {"partition": ["bob"]}:
+        with pytest.raises(huddle.HuddleError, match="no field 'cut'; did you mean 'partition'"):
+            ada.request("fault.set", cut=["bob"], **others)
+    assert not hasattr(ada, "cut") and not hasattr(huddle.aio.Node, "cut") and ada.faults() == []
     with pytest.raises(ValueError):
         mesh.start("cy", policy="majority")
     with pytest.warns(RuntimeWarning, match="no field 'colour'"):

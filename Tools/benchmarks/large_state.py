@@ -75,7 +75,7 @@ def agree(nodes: Sequence[Node]) -> bool:
 
 def diverge(nodes: Sequence[Node], count: int) -> None:
     """Cuts the last node off, and changes 1,000 keys on each side, 100 of them on both."""
-    nodes[2].ask("fault.set", cut=["n0", "n1"])
+    nodes[2].ask("fault.set", partition=["n0", "n1"])
     retry(lambda: [node.room()["viewSize"] for node in nodes] == [2, 2, 1])
     numbers = random.sample(range(count), 1900)
     for node, changed in (nodes[0], numbers[:1000]), (nodes[2], numbers[900:]):

@@ -52,7 +52,7 @@ private struct FaultInjector {
             applyCuts()
         case .link: impairLinks(fault)
         case .pause: for node in participants(of: fault) { node.pause(for: fault.length) }
-        case .kill: for node in participants(of: fault) { await node.crash() }
+        case .kill: for node in participants(of: fault) { await node.kill() }
         default: for node in participants(of: fault) { await node.cutPower() }
         }
     }

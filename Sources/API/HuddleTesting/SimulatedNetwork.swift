@@ -77,12 +77,7 @@ public struct SimulatedNetwork: Sendable {
         }
     }
 
-    /// The older spelling of ``partition(from:to:)``.
-    public func cut(from sender: SimulatedParticipant, to receiver: SimulatedParticipant) {
-        partition(from: sender, to: receiver)
-    }
-
-    /// Ends every partition and cut; loss and delay stay.
+    /// Ends every partition; loss and delay stay.
     public func heal() {
         core.faults { $0.partition = Partition() }
     }

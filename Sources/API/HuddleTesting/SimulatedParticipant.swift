@@ -93,9 +93,6 @@ public final class SimulatedParticipant: Sendable {
     /// Its own program sees its sessions end; the others find out by its silence.
     public func kill() async { await halt(losingWrites: false) }
 
-    /// The older spelling of ``kill()``.
-    public func crash() async { await kill() }
-
     /// Crashes the node, and loses the writes that its disk has not synced yet.
     public func cutPower() async { await halt(losingWrites: true) }
 

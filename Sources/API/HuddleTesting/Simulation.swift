@@ -117,7 +117,7 @@ public final class Simulation: Sendable {
         try await admit(participant.name) { [self] in
             let latest: SimulatedParticipant =
                 participants.last { $0.index == participant.index } ?? participant
-            await latest.crash()
+            await latest.kill()
             var machine: SimulatedParticipant.Machine = latest.machine
             machine.incarnation += 1
             let successor: SimulatedParticipant = try await start(latest.name, on: machine)

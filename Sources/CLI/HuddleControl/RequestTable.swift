@@ -126,7 +126,7 @@ package enum RequestTable {
 
         case .setFault:
             .setFault(
-                cut: (fields.texts("partition") ?? []) + (fields.texts("cut") ?? []),
+                partition: fields.texts("partition"),
                 to: fields.texts("to"),
                 conditions: fields.text("conditions"),
                 direction: fields.text("direction"),

@@ -12,7 +12,7 @@ struct UnknownField {
     /// Returns a warning if the field may be ignored; `unused` are the known fields that the request lacks.
     func warning(unused: [String]) throws(ControlFailure) -> String {
         let problem: String = "'\(operation)' has no field '\(name.prefix(64))'"
-        if let meant = unused.first(where: resembles) {
+        if let meant = unused.first(where: resembles) ?? synonym {
             throw ControlFailure("request", problem, hint: "did you mean '\(meant)'?", exit: 2)
         }
         guard isCondition else { return problem + ", so it was ignored" }
@@ -24,6 +24,9 @@ struct UnknownField {
             exit: 2
         )
     }
+
+    /// A test whose partition was ignored would pass without its fault.
+    private var synonym: String? { operation == "fault.set" && name == "cut" ? "partition" : nil }
 
     private var isCondition: Bool {
         let third: Character? = name.lowercased().hasPrefix("if") ? name.dropFirst(2).first : "a"

@@ -210,7 +210,7 @@ struct DemoStory {
         report.begin("The network is partitioned: \(names[0]) | \(names[1])")
         for (side, other) in [(sides[0], sides[1]), (sides[1], sides[0])] {
             let ports = other.map { String($0.port) }
-            for node in side { try node.ask(.setFault(cut: ports)) }
+            for node in side { try node.ask(.setFault(partition: ports)) }
         }
         let cut = SystemClock.now()
         var primary = 0

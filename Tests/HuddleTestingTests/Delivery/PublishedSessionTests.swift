@@ -108,7 +108,7 @@ struct PublishedSessionTests {
         room.simulation.network.heal()
         await room.advance(5)
         #expect(isPresent() == true)
-        await room.sender.host.crash()
+        await room.sender.host.kill()
         await room.advance(5)
         #expect(isPresent() == false)
     }

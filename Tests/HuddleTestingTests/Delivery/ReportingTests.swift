@@ -44,7 +44,7 @@ import Testing
         try room.setLink("down", from: room.sender, to: room.recipient)
         try await room.sender.start { await $0.post(1) }
         await room.simulation.advance(by: .milliseconds(100))
-        await room.sender.host.crash()
+        await room.sender.host.kill()
         let reported = try await room.recipient.host.run { await failures.reduce([]) { $0 + [$1] } }
         #expect(reported == [.sessionInvalidated])
     }

@@ -34,7 +34,7 @@ struct StalledDeliveryTests {
     @Test("a crashed peer is reported, and no later send throws")
     func crashedPeer() async throws {
         let (room, crashed): (DeliveryFixture, ParticipantID) = try await threeParticipants()
-        await room.leader.host.crash()
+        await room.leader.host.kill()
         try await room.sender.start {
             for _ in 0..<160 {
                 await $0.send(1, size: 16_000)
@@ -51,7 +51,7 @@ struct StalledDeliveryTests {
     func onlyRecipient(crashes: Bool) async throws {
         let room: DeliveryFixture = try await .init(.messenger)
         let stalled: ParticipantID = try await room.recipient.id()
-        if crashes { await room.recipient.host.crash() }
+        if crashes { await room.recipient.host.kill() }
         let count: Int = crashes ? 1 : 6
         try await room.sender.start { await $0.send(count, size: 250_000) }
         await room.advance(crashes ? 40 : 65)
@@ -61,7 +61,7 @@ struct StalledDeliveryTests {
     @Test("a completion handler waits for every recipient", arguments: [false, true])
     func completionHandler(crashes: Bool) async throws {
         let (room, stalled): (DeliveryFixture, ParticipantID) = try await threeParticipants()
-        if crashes { await room.leader.host.crash() }
+        if crashes { await room.leader.host.kill() }
         try await room.sender.start { await $0.post(7, size: 250_000) }
         await room.advance(20)
         #expect(room.sender.pendingSends > 0)

@@ -69,7 +69,7 @@ struct ArbiterTests {
             async let second = play(2, of: room, upTo: 30)
             async let third = play(3, of: room, upTo: 30)
             await room.simulation.advance(by: .milliseconds(Int64(60 + 13 * seed % 200)))
-            await room.participants[0].crash()
+            await room.participants[0].kill()
             let accepted = try await first + second + third
             try await room.simulation.settle(within: .seconds(60))
             for ledger in room.ledgers.dropFirst() {

@@ -122,10 +122,10 @@ final class APIUser {
         model.check(.cleanup, hasStopped, "stop() returned in the room")
     }
 
-    func crash() async {
+    func kill() async {
         isStopping = true
         stays.last?.hasCrashed = true
-        await host.crash()
+        await host.kill()
         for stay in stays { stay.isOver = true }
     }
 

@@ -119,7 +119,7 @@ final class APIWorkload {
                 simulation.network.heal()
             }
         case 98 where others.count > 1: try await start("stop", as: user) { await user.stop() }
-        case 99 where others.count > 1 && mayPartition: await user.crash()
+        case 99 where others.count > 1 && mayPartition: await user.kill()
         default: break
         }
     }

@@ -55,7 +55,7 @@ struct CoinRushTests {
         let survivors = seats.dropFirst()
         try #require(seats.allSatisfy { $0.player.host?.name == "ada" })
 
-        await seats[0].machine.crash()
+        await seats[0].machine.kill()
         let (crash, before) = (simulation.elapsed, points(seats[1]))
         // A player sees the coin only after the host that it follows has placed it.
         func isPlaying(_ seat: Seat) -> Bool {

@@ -58,7 +58,7 @@ struct FrameLoopTests {
         let reader = await room.sessions[1].messages()
         let failures = await room.sessions[0].deliveryFailures
         let gone = try #require(await room.sessions[2].localParticipant).participantID
-        await room.members[2].crash()
+        await room.members[2].kill()
         for number in UInt8(0)..<100 {
             try room.sessions[0].post([number] + [UInt8](repeating: 0, count: 100_000))
             await room.advance(0.2)

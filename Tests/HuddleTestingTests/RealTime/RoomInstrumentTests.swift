@@ -9,7 +9,7 @@ struct RoomInstrumentTests {
     func host() async throws {
         let room = try await TestRoom(of: 3)
         let readers = [await room.sessions[1].hostChanges(), await room.sessions[2].hostChanges()]
-        await room.members[0].crash()
+        await room.members[0].kill()
         await room.advance(0.5)
         let changes = readers.map { $0.drain() }
         #expect(changes.map { $0.map(\.host?.name) } == [["m0", "m1"], ["m0", "m1"]])
@@ -53,7 +53,7 @@ struct RoomInstrumentTests {
         #expect(try #require(links[0].jitter) < .milliseconds(2))
         guard case .direct = links[1].path else { throw CancellationError() }
 
-        await far.crash()
+        await far.kill()
         await room.advance(15)
         let silent = try #require(await room.rooms[0].links.last)
         #expect(silent.roundTrip == nil && silent.loss > 0.9)

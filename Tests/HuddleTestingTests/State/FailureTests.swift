@@ -31,7 +31,7 @@ struct StateFailureTests {
             async let entry: Void = now.enter(3)
             while !begun.withLock({ $0 }) { await party.simulation.advance(by: .milliseconds(10)) }
             await party.simulation.advance(by: .milliseconds(Int64(seed) * 40))
-            await party.participants[0].crash()
+            await party.participants[0].kill()
             try await entry
             await party.simulation.advance(by: .seconds(3))
             let state = try #require(await party.tallies[3].state)

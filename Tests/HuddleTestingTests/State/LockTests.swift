@@ -77,7 +77,7 @@ struct LockTests {
     func failover(policy: PartitionPolicy) async throws {
         let room = try await TestRoom(of: 4, policy: policy)
         let lock = try await room.run(as: 3) { try await $0.lock("x") }
-        await room.members[0].crash()
+        await room.members[0].kill()
         await room.advance(10)
         isolate(3, in: room)
         await room.advance(1)

@@ -606,7 +606,6 @@ let commandTable: [CommandSpecification] = [
         options: [
             .value("--to", "PEER", "affect only the link to this peer", repeatable: true),
             .value("--partition", "PEER", "drop all packets to and from PEER", repeatable: true),
-            .value("--cut", "PEER", "the same as --partition", repeatable: true, hidden: true),
             directionOption,
             .value("--for", "TIME", "remove the rule after this time, such as 30s"),
             jsonOption,

@@ -46,7 +46,7 @@ enum FaultCommand {
     private static func request(_ invocation: Invocation) throws(Failure) -> Request {
         let verb: String = invocation.operands[0]
         let words: [String] = Array(invocation.operands.dropFirst())
-        let cuts: [String] = invocation.all("--partition") + invocation.all("--cut")
+        let cuts: [String] = invocation.all("--partition")
         if verb == "set" {
             guard !words.isEmpty || !cuts.isEmpty else {
                 throw .usage(
@@ -56,14 +56,14 @@ enum FaultCommand {
             }
             _ = try invocation.duration("--for")
             return .setFault(
-                cut: cuts,
+                partition: cuts,
                 to: invocation.all("--to"),
                 conditions: words.isEmpty ? nil : conditions(words),
                 direction: try invocation.choice("--direction", FaultDirection.init)?.rawValue,
                 duration: invocation.value("--for")
             )
         }
-        let hasOptions: Bool = ["--to", "--partition", "--cut", "--direction", "--for"].contains(
+        let hasOptions: Bool = ["--to", "--partition", "--direction", "--for"].contains(
             where: invocation.has
         )
         if verb == "remove" {

@@ -135,11 +135,11 @@ actor RequestRouter: LoopActor {
         case .listInvites: return await services.invites.list()
         case .closeInvites(let slot): try await node.revokeInvites(slot: slot)
 
-        case .setFault(let cut, let to, let conditions, let direction, let duration):
+        case .setFault(let partition, let to, let conditions, let direction, let duration):
             return try await services.faults.set(
                 conditions,
                 to: to ?? [],
-                cut: cut ?? [],
+                partition: partition ?? [],
                 direction: direction,
                 duration: duration,
                 readsFiles: access.isOwner,

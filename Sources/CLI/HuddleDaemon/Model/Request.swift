@@ -27,7 +27,7 @@ package enum Request: Encodable, Sendable {
     case closeInvites(slot: Int? = nil)
     case adoptPrimary, leaveRoom, listInvites, listFaults, listNotices
     case setFault(
-        cut: [String]?,
+        partition: [String]?,
         to: [String]? = nil,
         conditions: String? = nil,
         direction: String? = nil,

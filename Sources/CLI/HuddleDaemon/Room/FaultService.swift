@@ -17,13 +17,13 @@ actor FaultService: LoopActor {
     func set(
         _ text: String?,
         to: [String],
-        cut: [String],
+        partition: [String],
         direction: String?,
         duration: String?,
         readsFiles: Bool,
         for client: Client
     ) async throws -> FaultList {
-        let cuts = try await peers(cut, field: "partition")
+        let cuts = try await peers(partition, field: "partition")
         let targets: [FaultPeer?] = to.isEmpty ? [nil] : try await peers(to, field: "to")
         let chosen: FaultDirection? = direction.flatMap(FaultDirection.init)
         guard direction == nil || chosen != nil else {

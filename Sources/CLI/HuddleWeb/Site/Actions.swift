@@ -78,7 +78,7 @@ struct Actions: Sendable {
                 \.fingerprint
             )
             let cut: [String] = conditions != nil ? [] : peers.isEmpty ? others : peers
-            try ask(.setFault(cut: cut, to: peers, conditions: conditions, direction: "both"))
+            try ask(.setFault(partition: cut, to: peers, conditions: conditions, direction: "both"))
         case .clearFaults: try ask(.clearFaults(cutsOnly: false))
         case .revoke(let guest): access.tokens.withLock { $0.revoke(guest: guest) }
         }

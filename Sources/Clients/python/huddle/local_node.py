@@ -121,7 +121,7 @@ class LocalNode(Node):
                 time.sleep(0.002)
                 continue
             with client:
-                client.request("fault.set", cut=self._cuts)
+                client.request("fault.set", partition=self._cuts)
                 client.request("fault.set", conditions=self._conditions)
             return
 
@@ -131,7 +131,7 @@ class LocalNode(Node):
 
     def _cut_off(self, others: list[LocalNode]) -> None:
         keys = [other.fingerprint for other in others]
-        self._add_fault({"op": "fault.set", "cut": keys})
+        self._add_fault({"op": "fault.set", "partition": keys})
         self._cuts = sorted({*self._cuts, *keys})
 
     def _heal(self) -> None:

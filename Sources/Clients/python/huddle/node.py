@@ -110,10 +110,6 @@ class Node:
         """Drops all packets between this node and some members; other members can still relay them."""
         run(self._client.partition(peers, seconds=seconds))
 
-    def cut(self, peers: Peers, *, seconds: float | None = None) -> None:
-        """The older spelling of `partition`."""
-        self.partition(peers, seconds=seconds)
-
     def faults(self) -> list[Line]:
         """Returns the fault rules in force, with what each has done."""
         return run(self._client.faults())

@@ -119,11 +119,7 @@ package struct Experiment: Sendable {
         nodes = try NodeNames(fields.require("nodes"))
         timeline = try Timeline(fields["timeline"], nodes: nodes, duration: duration)
         if let room = fields["room"] {
-            let settings: Fields = try Fields(
-                room,
-                keys: ["policy", "durable"],
-                aliases: ["consistency": "policy"]
-            )
+            let settings: Fields = try Fields(room, keys: ["policy", "durable"])
             requiresMajority = try settings["policy"]?.choice("policy") == Policy.majority
             isDurable = try settings["durable"]?.flag() ?? false
         }

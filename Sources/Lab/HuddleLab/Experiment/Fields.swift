@@ -9,15 +9,13 @@ struct Fields {
     /// In the order of the file, with keys in lower case.
     private(set) var members: [(key: String, value: JSON5)] = []
 
-    /// `aliases` maps older spellings to their keys; errors never suggest the older ones.
-    init(_ object: JSON5, keys: [String], aliases: [String: String] = [:]) throws(FileError) {
+    init(_ object: JSON5, keys: [String]) throws(FileError) {
         guard case .object(let found) = object.content else {
             throw object.error("expected an object such as { \(keys[0]): … }")
         }
         self.object = object
         for (key, value) in found {
-            let written: String = try key.text().lowercased()
-            let name: String = aliases[written] ?? written
+            let name: String = try key.text().lowercased()
             guard keys.contains(name) else { throw key.unknown("key", name, among: keys) }
             guard self[name] == nil else { throw key.error("'\(name)' is given twice") }
             members.append((name, value))

@@ -139,9 +139,8 @@ class Client:
         listed = names(peers)
         if not listed:
             raise ValueError("there is no member to cut off")
-        await self.request("fault.set", cut=listed, duration=None if seconds is None else f"{seconds:f}s")
-
-    cut = partition
+        await self.request("fault.set", partition=listed,
+                           duration=None if seconds is None else f"{seconds:f}s")
 
     async def faults(self) -> list[Line]:
         return list((await self.request("fault.list"))["active"])
