@@ -22,7 +22,7 @@ struct OtherUserTests {
         """#
 
     @Test(
-        "nothing is sent to another user's socket, and nothing is kept or deleted in that user's folder",
+        "nothing is sent to another user's socket, and nothing is kept in that user's folder",
         .enabled(if: hasUsers, "needs root and python3")
     )
     func foreignSocket() throws {
@@ -47,12 +47,11 @@ struct OtherUserTests {
             refused 'belongs to another user' as 0 huddle status --socket /tmp/huddle-7000/node.sock
 
             # A link to a folder of the user's own is refused too.
-            rm -r /tmp/huddle-7000; as 7000 mkdir -p -m 700 /run/home7000/{own,own/programs}
+            rm -r /tmp/huddle-7000; as 7000 mkdir -p -m 700 /run/home7000/own
             as 7001 ln -s /run/home7000/own /tmp/huddle-7000; chmod 777 /tmp
             refused 'belongs to another user' as 7000 huddle up --detach --loopback
             as 7000 huddle up --detach --loopback --socket /run/home7000/own/node.sock >&2
-            as 7000 huddle leave --socket /run/home7000/own/node.sock >&2
-            test -d /run/home7000/own/programs
+            as 7000 huddle down --socket /run/home7000/own/node.sock >&2
 
             # A user's own node works in /tmp, and root can still control it.
             as 7001 huddle up --detach --loopback >&2

@@ -23,17 +23,6 @@ struct WatchSecurityTests {
         #expect(try viewer.home.shell("find . -type f -path '*/huddle/*'") == "")
     }
 
-    @Test("leaving a room deletes the keys that older programs stored")
-    func legacyKeys() throws {
-        let home = try Home()
-        defer { home.remove() }
-        try #require(try home.up().code == 0)
-        try home.shell("mkdir -p run/huddle/programs/7; cp -r data state run/huddle/programs/7")
-        #expect(
-            try home.shell("huddle leave >&2; find . -path '*/rooms/*' -o -name programs") == ""
-        )
-    }
-
     @Test("peers never receive credentials", arguments: [[], ["--private"]])
     func credentials(options: [String]) async throws {
         try await withServer { home, port in

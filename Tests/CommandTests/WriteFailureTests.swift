@@ -7,18 +7,6 @@ struct WriteFailureTests {
     private let huddle: String =
         getuid() == 0 ? "setpriv --inh-caps=-all --bounding-set=-all huddle" : "huddle"
 
-    @Test func leaveReportsRemainingKeys() throws {
-        let home: Home = try Home()
-        defer { home.remove() }
-        try home.shell("\(huddle) up --loopback --detach")
-        try home.shell("mkdir -p run/huddle/programs/7; chmod 500 run/huddle/programs")
-        let outcome: Program.Outcome = try home.run("leave")
-        try home.shell("chmod 700 run/huddle/programs")
-        #expect(outcome.code == 1)
-        #expect(outcome.errors.contains("left the room, but cannot delete"))
-        #expect(try home.run("status", "--json").output.contains(#""room":null"#))
-    }
-
     @Test func rewriteReportsAnUnwrittenScenario() throws {
         let home: Home = try Home()
         defer { home.remove() }

@@ -61,21 +61,11 @@ public struct Room: Sendable {
         await node.read(in: membership) { $0.stay.updates.subscribe() } ?? .finished
     }
 
-    /// Opens an invitation for one guest.
-    ///
-    /// Throws `tooManyInvites` above 64. It ends when used, after ten minutes, or after five wrong
-    /// guesses.
-    public func invite() async throws(HuddleError) -> Invite {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            try await node.invite(uses: 1, lifetime: nil)
-        }
-    }
-
     /// Opens an invitation for 1 to 1,000 guests that lasts from 1 s to 30 days.
     ///
-    /// Five wrong guesses still close it, and it ends when this node stops.
+    /// It also ends after five wrong guesses, and when this node stops. Throws `tooManyInvites` above 64.
     public func invite(
-        uses: Int,
+        uses: Int = 1,
         lifetime: Duration = .seconds(600)
     ) async throws(HuddleError) -> Invite {
         try await node.act(in: membership) { node throws(HuddleError) in

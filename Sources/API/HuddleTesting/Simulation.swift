@@ -57,10 +57,9 @@ public final class Simulation: Sendable {
     private static let rest = Duration.milliseconds(250)
 
     /// A simulation without participants; the same seed gives the same run again.
-    public convenience init(seed: UInt64) { self.init(seed: seed, isOrdered: false) }
-
-    /// A simulation whose room follows `policy` during partitions.
-    public convenience init(seed: UInt64, policy: PartitionPolicy) {
+    ///
+    /// Its room follows `policy` during partitions.
+    public convenience init(seed: UInt64, policy: PartitionPolicy = .available) {
         self.init(seed: seed, isOrdered: false, policy: policy)
     }
 
@@ -95,17 +94,16 @@ public final class Simulation: Sendable {
 
     /// Adds a participant: the first makes the room, each other one enters it by invitation.
     ///
-    /// - Parameter name: The name the others see.
+    /// - Parameters:
+    ///   - name: The name the others see.
+    ///   - isDurable: Whether it stores the room's state on a simulated disk, like a node with
+    ///     `useSQLite()`. Each sync takes 2 ms.
     /// - Returns: The participant, eligible for activities.
     /// - Throws: ``SimulationError/notAdmitted(participant:_:)``, such as while the network is down.
-    public func participant(_ name: String) async throws -> SimulatedParticipant {
-        try await participant(name, isDurable: false)
-    }
-
-    /// Adds a participant that stores the room's state on a simulated disk if `isDurable`.
-    ///
-    /// A durable participant is like a node with `useSQLite()`; each sync takes 2 ms.
-    public func participant(_ name: String, isDurable: Bool) async throws -> SimulatedParticipant {
+    public func participant(
+        _ name: String,
+        isDurable: Bool = false
+    ) async throws -> SimulatedParticipant {
         try await admit(name) { [self] in try await enter(name, isDurable: isDurable) }
     }
 

@@ -10,7 +10,7 @@ struct Probe {
         /// The same, which also asks the responder to send bulk data for a while.
         case requestLoad
         case reply
-        /// A request whose reply carries a ``Probe/Status``; older nodes ignore it.
+        /// A request whose reply carries a ``Probe/Status``.
         case requestStatus
     }
 

@@ -1,6 +1,5 @@
 import FoundationEssentials
 import MeshCrypto
-import MeshNet
 import MeshWire
 
 /// The room of the node that `huddle up` runs for this user, and how another program enters it.
@@ -88,25 +87,6 @@ package enum LocalRoom {
         return try await Node.start(configuration)
     }
 
-    /// Deletes the identity keys and room secrets that older programs store in the runtime folder.
-    package static func removeLegacyKeys(in places: Places) throws(ControlFailure) {
-        // Another user's folder or link holds no keys, and could lead to other files.
-        guard [0, LocalUser.current].contains(LocalUser.owner(ofFile: places.runtime)) else {
-            return
-        }
-        let path: String = "\(places.runtime)/programs"
-        do {
-            try FileManager.default.removeItem(atPath: path)
-        } catch {
-            guard FileManager.default.fileExists(atPath: path) else { return }
-            throw ControlFailure(
-                "file",
-                "cannot delete the room keys that older programs stored in \(path)",
-                hint: "check the folder's permissions, then delete it"
-            )
-        }
-    }
-
     private static func configuration(
         _ places: Places,
         _ adapt: (inout NodeConfiguration) -> Void
@@ -116,8 +96,6 @@ package enum LocalRoom {
             places: places
         )
         configuration.isEphemeral = true
-        // A program can run regardless; `huddle leave` reports the failure.
-        try? removeLegacyKeys(in: places)
         adapt(&configuration)
         return configuration
     }

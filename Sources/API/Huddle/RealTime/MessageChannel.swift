@@ -75,21 +75,12 @@ public struct TypedMessage<Payload: Sendable>: Sendable {
 }
 
 extension Session {
-    /// Returns the channel `name` as a channel of values.
-    public func channel<Payload: Codable & Sendable>(
-        _ name: String,
-        of type: Payload.Type,
-        mode: DeliveryMode = .reliable
-    ) -> MessageChannel<Payload> {
-        channel(name, of: type, mode: mode, encoding: .binary)
-    }
-
     /// Returns the channel `name` as a channel of values in an encoding, which all its users must share.
     public func channel<Payload: Codable & Sendable>(
         _ name: String,
         of type: Payload.Type,
         mode: DeliveryMode = .reliable,
-        encoding: ChannelEncoding
+        encoding: ChannelEncoding = .binary
     ) -> MessageChannel<Payload> {
         MessageChannel(name: name, mode: mode, encoding: encoding, session: self)
     }

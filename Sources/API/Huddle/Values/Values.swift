@@ -109,24 +109,18 @@ public struct Values: Sendable {
         await listing(prefix: prefix, limit: max(limit, 0)).parts.flatMap(\.values)
     }
 
-    /// Changes from now on, in the order of the room's log.
+    /// Changes from now on of the keys that begin with `prefix`, in the order of the room's log.
     ///
     /// A reader more than 4,096 changes behind loses the oldest; ``all`` has the whole. An import or a
     /// merge of many values does not count toward that, and its changes come in the order of their keys.
     /// If the reader falls that far behind during such a step, it gets the latest value of each changed key.
     /// The sequence finishes when the session ends or the node leaves the room.
-    public func changes() async -> MailboxSequence<ValueChange> { await changes(withPrefix: "") }
-
-    /// Like ``changes()``, for the keys that begin with `prefix`.
-    public func changes(withPrefix prefix: String) async -> MailboxSequence<ValueChange> {
+    public func changes(withPrefix prefix: String = "") async -> MailboxSequence<ValueChange> {
         await watch(prefix: prefix, replays: false).changes
     }
 
-    /// The present values as changes, followed without a gap by the changes from now on.
-    public func replay() async -> MailboxSequence<ValueChange> { await replay(withPrefix: "") }
-
-    /// Like ``replay()``, for the keys that begin with `prefix`.
-    public func replay(withPrefix prefix: String) async -> MailboxSequence<ValueChange> {
+    /// The present values under `prefix` as changes, followed without a gap by the changes from now on.
+    public func replay(withPrefix prefix: String = "") async -> MailboxSequence<ValueChange> {
         await watch(prefix: prefix, replays: true).changes
     }
 

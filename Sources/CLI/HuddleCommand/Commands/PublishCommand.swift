@@ -14,8 +14,6 @@ struct PublishCommand {
 
     /// The most requests that wait for their receipts.
     private static let window: Int = 64
-    /// A node gives up on a silent member after 30 s; one of an older version then sends no `receipt`.
-    private static let receiptTimeout: Duration = .seconds(40)
     private static let batchLimit: Int = 1024
 
     private let client: ControlClient
@@ -38,8 +36,8 @@ struct PublishCommand {
         } else {
             try command.sendInput(isRaw: invocation.has("--raw"))
         }
-        while command.unanswered > 0 { try command.receive() }
-        while command.tally.expectsMore, try command.receive() {}
+        // The node gives up on a silent member after 30 s, and then sends its receipt.
+        while command.unanswered > 0 || command.tally.expectsMore { try command.receive() }
         return command.report(asJSON: invocation.wantsJSON, isAddressed: invocation.has("--to"))
     }
 
@@ -112,21 +110,17 @@ struct PublishCommand {
         }
     }
 
-    /// Waits for a response or a `receipt`, and adds it to the totals; returns `false` if none came.
-    @discardableResult
-    private mutating func receive() throws(Failure) -> Bool {
-        guard let line = try client.nextEvent(within: Self.receiptTimeout) else { return false }
+    /// Waits up to a minute for a response or a `receipt`, and adds it to the totals.
+    private mutating func receive() throws(Failure) {
+        guard let line = try client.nextEvent(within: .seconds(60)) else { return }
         if let error = line.header.error { throw error }
         let isResponse: Bool = line.header.event == nil
         if isResponse { unanswered -= 1 }
-        guard !isFast, isResponse || line.header.event == EventKind.receipt.rawValue else {
-            return true
-        }
+        guard !isFast, isResponse || line.header.event == EventKind.receipt.rawValue else { return }
         let receipts: [PublishReceipt.Recipient] = try line.decode(PublishReceipt.self).recipients
         for warning in tally.add(receipts, isResponse: isResponse) where isStreaming {
             Terminal.log("huddle: warning: \(warning)")
         }
-        return true
     }
 
     private func report(asJSON: Bool, isAddressed: Bool) -> Int32 {

@@ -76,10 +76,14 @@ actor RequestRouter: LoopActor {
     }
 
     func failure(describing error: any Error) -> ControlFailure {
-        let failure: ControlFailure = ControlFailure(describing: error)
-        guard failure.code == "noRoom" else { return failure }
+        var failure: ControlFailure = ControlFailure(describing: error)
+        guard ["noRoom", "stopped"].contains(failure.code), node.assumeIsolated({ $0.isStopped })
+        else { return failure }
         // A node that stops leaves its room only until its next start.
-        return node.assumeIsolated { $0.isStopped ? $0.departureFailure : failure }
+        if failure.code == "noRoom" { failure = node.assumeIsolated { $0.departureFailure } }
+        // The request had begun, so a client that reconnects must not repeat it blindly.
+        failure.mayTakeEffect = true
+        return failure
     }
 
     /// Returns the body of the response, if it has one.

@@ -132,25 +132,14 @@ actor RoomService: LoopActor {
     // MARK: Leaving
 
     func leave() async throws -> LeftRoom {
-        // A failure is reported after leaving, so that it cannot keep the node in the room.
-        let removal: Result<Void, any Error> = Result {
-            try LocalRoom.removeLegacyKeys(in: node.configuration.places)
-        }
         let entry: RoomEntry? = await node.entry
-        if entry == nil, await node.room == nil {
-            try removal.get()
-            throw HuddleError.noRoom
-        }
+        if entry == nil, await node.room == nil { throw HuddleError.noRoom }
         let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone(isLeaving: true))
         if let willLeave, await node.admittedKeys.count > 1 {
             await Task.detached { willLeave(name) }.value
         }
         leftRoom = await node.publicRoomID()
         let kept: String? = try await node.leaveRoom()
-        if case .failure(var failure as ControlFailure) = removal {
-            failure.message = "left the room, but \(failure.message)"
-            throw failure
-        }
         return LeftRoom(
             room: entry == .joining ? nil : name,
             stopped: entry?.rawValue,

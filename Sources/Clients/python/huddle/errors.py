@@ -52,6 +52,5 @@ def from_response(error: dict[str, Any]) -> HuddleError:
     }
     kind = kinds.get(error["code"], Timeout if error.get("mayTakeEffect") else HuddleError)
     exception = kind(error["code"], error["message"], error.get("hint"), error.get("details"))
-    # A node of version 1.0 does not say.
-    exception.may_take_effect = error.get("mayTakeEffect", kind in (Timeout, Disconnected))
+    exception.may_take_effect = error.get("mayTakeEffect", False)
     return exception
