@@ -9,7 +9,7 @@ struct VersionTableTests {
     @Test("begins with this build, whose version no other protocol or format shares")
     func current() throws {
         let page = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../../Sources/API/Huddle/Huddle.docc/Installation.md").standardized
+            .appending(path: "../../Sources/API/Huddle/Huddle.docc/Changelog.md").standardized
         let rows = try String(contentsOf: page, encoding: .utf8)
             .matches(of: /\| (\d+\.\d+\.\d+) \| (\d+) \| \d+ \|/)
         let first = try #require(rows.first)

@@ -3,7 +3,7 @@ import HuddleConsole
 /// The texts of help, all made from the table of commands.
 enum Usage {
     /// The version that `--version` and the control socket tell.
-    static let version = "1.1.0"
+    static let version = "2.0.0"
 
     static let tagline = "an encrypted peer-to-peer UDP session mesh"
 
