@@ -12,9 +12,9 @@ test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-to
     chromium chromium-driver python3-selenium tshark tcpdump gcc xdg-user-dirs systemd
     iputils-ping iperf3 redis-server redis-sentinel etcd-server)
 
-# The latest release, whose public API must keep working, and the commit whose files are not linted.
+# The latest release, with which Tools/check-api compares, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.
-release=d412e2d0 lint_baseline=48e4a48
+release=a0e23370 lint_baseline=48e4a48
 
 # The folder for what outlasts a clone: the build cache, and the results of Tools/release-check.
 # shellcheck disable=SC2034
@@ -232,20 +232,6 @@ build_shipped() {
     [ -x .build/release/huddle ] || say "huddle: the first optimized build takes 10 to 20 minutes on two cores"
     HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
         env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
-}
-
-# Unpacks the latest release into `released`, and makes its quick build, `$released/huddle`, unless that exists.
-released=$root/.build/released/$release
-build_released() {
-    [ ! -x "$released/huddle" ] || return 0
-    require_commit "$release"
-    rm -rf "${released%/*}"
-    mkdir -p "$released"
-    git archive "$release" | tar -x -C "$released" || exit 1
-    env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS HUDDLE_COMMIT="$release" "${quick_build[@]}" \
-        --disable-index-store --package-path "$released" --product huddle >&2 || exit 1
-    mv "$released/.build/debug/huddle" "$released/huddle" || exit 1
-    rm -rf "$released/.build"
 }
 
 # On a terminal, shows the latest line of a phase's output beside its name.

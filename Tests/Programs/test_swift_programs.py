@@ -18,15 +18,9 @@ TIMEOUT = 120
 
 
 @pytest.fixture
-def mesh(request, tmp_path):
-    launcher = tmp_path / "launcher"
-    launcher.write_text(f'#!/bin/sh\nexec "$HUDDLE_PROGRAM" "$@" {getattr(request, "param", "")}\n')
-    launcher.chmod(0o755)
-    with Cluster(str(launcher)) as cluster:
+def mesh():
+    with Cluster() as cluster:
         yield cluster
-
-
-both_levels = pytest.mark.parametrize("mesh", ["--feature-level=0", ""], indirect=True)
 
 
 def run(node, action):
@@ -67,14 +61,12 @@ def test_a_program_without_a_node_says_so(mesh):
     assert run(ada, "prepare") == "activationDisabled"
 
 
-@both_levels
 def test_a_subscriber_does_not_stay_the_host(mesh):
     ada, = mesh.start("ada")
     with ada.subscribe("scores", session="game"):
         assert run(ada, "propose") == "[7]"
 
 
-@both_levels
 def test_a_send_does_not_wait_for_the_previous_run(mesh):
     for node in mesh.start("ada", "bob"):
         assert [run(node, "send") for _ in range(3)] == ["sent"] * 3

@@ -13,7 +13,6 @@ def backup(count, value, start=0):
 
 def test_100000_keys_are_imported_watched_joined_recovered_and_exported(mesh):
     ada, bob = mesh.start("ada", "bob")
-    mesh.wait_until(lambda: ada.status()["room"]["featureLevel"] == 1)
     with bob.values.watch(prefix="job/01") as watch:
         assert run(ada, "values", "import", "-", data=backup(100_000, "new")).returncode == 0
         assert [watch.receive(60)[0] for _ in range(10_000)] == [f"job/01{n:04}" for n in range(10_000)]

@@ -1,4 +1,4 @@
-"""Real nodes of this version. These tests use unittest, so that Tools/test has nothing to install."""
+"""Real nodes under faults. These tests use unittest, so that Tools/test has nothing to install."""
 
 import tempfile
 import unittest

@@ -9,13 +9,10 @@ import huddle
 TIMEOUT = 60
 
 
-def program_of(node):
-    return os.readlink(f"/proc/{node.status()['node']['pid']}/exe")
-
-
 def run(node, *words):
-    """Runs a command of the node's own version."""
-    result = subprocess.run([program_of(node), *map(str, words)], env=node.environment, text=True,
+    """Runs a command with the node's own executable."""
+    program = os.readlink(f"/proc/{node.status()['node']['pid']}/exe")
+    result = subprocess.run([program, *map(str, words)], env=node.environment, text=True,
                             capture_output=True, timeout=TIMEOUT)
     assert result.returncode == 0, f"{node.name}: huddle {words}: {result.stderr}"
 

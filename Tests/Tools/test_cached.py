@@ -12,7 +12,7 @@ let package = Package(name: "small", targets: [
     .target(name: "Base"), .executableTarget(name: "App", dependencies: ["Base"]),
 ])
 """
-BUILD = "mkdir -p .build/debug .build/released; echo code | tee .build/debug/object >.build/released/huddle"
+BUILD = "mkdir -p .build/debug .build/sodium; echo code | tee .build/debug/object >.build/sodium/library"
 
 
 def cached(repository, script, status=0):
@@ -60,14 +60,14 @@ def test_the_copy_equals_the_working_tree(repository):
 
 
 @pytest.mark.parametrize("change, kept", [
-    ("true", ["debug", "released"]),
-    ("cd $0/huddle/.build/debug; echo CODE >new; touch -r object new; mv new object", ["released"]),
-    ("rm $0/huddle/.build/released/huddle", ["debug"]),
+    ("true", ["debug", "sodium"]),
+    ("cd $0/huddle/.build/debug; echo CODE >new; touch -r object new; mv new object", ["sodium"]),
+    ("rm $0/huddle/.build/sodium/library", ["debug"]),
     ("truncate -s 20 $0/manifest.json", []),
     ("rm -r $0/huddle; touch $0/huddle", []),
-    ("echo >>Package.swift", ["released"]),
-    ("echo >>Sources/C/shim.h", ["released"]),
-    ("rm Sources/Base/Only.swift", ["released"]),
+    ("echo >>Package.swift", ["sodium"]),
+    ("echo >>Sources/C/shim.h", ["sodium"]),
+    ("rm Sources/Base/Only.swift", ["sodium"]),
 ])
 def test_a_build_that_cannot_be_trusted_is_discarded(repository, change, kept):
     for name in "Package.swift", "Sources/C/shim.h", "Sources/Base/Only.swift":

@@ -30,7 +30,6 @@ def prepare_import(node: Node, count: int, value: str) -> Callable[[], None]:
 
 def fill(node: Node, count: int) -> None:
     """Imports `count` values; the room has one more, which `room` has written."""
-    retry(lambda: node.room()["featureLevel"] > 0)
     prepare_import(node, count, VALUE)()
 
 
