@@ -3,7 +3,7 @@ import MeshWire
 import Testing
 
 @Suite("How often a node's commands enter the log — 50-journal-and-playback A9") struct PaceTests {
-    private static let pace = Pace(perSecond: 20, burst: 10)
+    private static let pace = RateLimit(perSecond: 20, burst: 10)
 
     @Test("the leader lets in the burst, half as much again, and the rate", arguments: [0, 1])
     func hostile(_ index: Int) throws {

@@ -7,13 +7,13 @@ struct ProfileCache {
     typealias Verified = (profile: Profile, person: PersonKey?)
 
     private(set) var own: Profile
-    private var limiter: RateLimiter = RateLimiter(CommandType.profilePace)
+    private var limiter: TokenBucket = TokenBucket(CommandType.profilePace)
     private var entries: [(process: ProcessID, signed: MemberProfile, verified: Verified)] = []
 
     init(own: Profile) { self.own = own }
 
     mutating func setOwn(_ profile: Profile, now: Instant) throws(HuddleError) {
-        try limiter.take("profile changes", now: now)
+        try limiter.admit("profile changes", now: now)
         own = profile
     }
 

@@ -4,18 +4,20 @@ import MeshWire
 ///
 /// A burst may have half of that.
 struct CommandBudget: Sendable {
-    /// When each node's commands so far are paid for; bounded by the view.
-    private var paidAt: [NodeID: Instant] = [:]
+    /// A token is a byte of payload.
+    private static let limit: RateLimit = RateLimit(perSecond: 40_000_000, burst: 20_000_000)
+    /// The least that a command costs with a signature of its own, and in a batch.
+    private static let signedCost: Int = 8000
+    private static let batchedCost: Int = 800
 
-    func allows(_ node: NodeID, now: Instant) -> Bool {
-        paidAt[node] ?? now < now + Timeout.commandBurst
-    }
+    /// Bounded by the view.
+    private var buckets: [NodeID: TokenBucket] = [:]
+
+    func allows(_ node: NodeID, now: Instant) -> Bool { buckets[node]?.has(now: now) ?? true }
 
     mutating func charge(_ command: Command, now: Instant) {
-        let node: NodeID = command.origin.nodeID
-        let least: Duration =
-            command.proof == nil ? Timeout.commandCost : Timeout.batchedCommandCost
-        let cost: Duration = max(least, Timeout.byteCost * command.payload.count)
-        paidAt[node] = max(paidAt[node] ?? now, now) + cost
+        let least: Int = command.proof == nil ? Self.signedCost : Self.batchedCost
+        buckets[command.origin.nodeID, default: TokenBucket(Self.limit)]
+            .charge(max(least, command.payload.count), now: now)
     }
 }

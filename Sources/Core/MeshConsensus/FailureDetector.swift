@@ -13,8 +13,7 @@ struct FailureDetector: Sendable {
     private(set) var probeCount: Int = 0
     /// When the process's host reported its port closed, unless it has been heard since.
     private(set) var refusedAt: Instant?
-    /// When the token bucket for such reports, which holds four, is full again.
-    private var refusalsRefillAt: Instant = .distantPast
+    private var refusals: TokenBucket = TokenBucket(RateLimit(perSecond: 4))
     private var nextProbe: Instant
     private var lastVouched: Instant
     private var queuedUntil: Instant = .distantPast
@@ -35,9 +34,7 @@ struct FailureDetector: Sendable {
     ///
     /// Hints are rate-limited, because each probe can draw another forged one.
     mutating func recordRefusal(now: Instant) {
-        guard refusedAt == nil, refusalsRefillAt <= now + Timeout.closedPortInterval * 3
-        else { return }
-        refusalsRefillAt = max(refusalsRefillAt, now) + Timeout.closedPortInterval
+        guard refusedAt == nil, refusals.take(now: now) else { return }
         (refusedAt, probeCount) = (now, 0)
     }
 

@@ -149,16 +149,16 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
 
 extension CommandType {
     /// Changes of a journal that a node may make, 20 a second (`50-journal-and-playback.md` A9).
-    package static let journalPace = Pace(perSecond: 20, burst: 100)
+    package static let journalPace = RateLimit(perSecond: 20, burst: 100)
     /// Removals from a journal have their own budget, so that making room does not slow down additions.
-    package static let removalPace: Pace = Pace(perSecond: 40, burst: 100)
+    package static let removalPace: RateLimit = RateLimit(perSecond: 40, burst: 100)
     /// Requests for the state that a node may make, in all sessions together; each makes all others act.
-    package static let statePace = Pace(perSecond: 1, burst: 16)
+    package static let statePace = RateLimit(perSecond: 1, burst: 16)
     /// Changes of its profile that a node may make.
-    package static let profilePace = Pace(perSecond: 1, burst: 5)
+    package static let profilePace = RateLimit(perSecond: 1, burst: 5)
 
     /// What the leader lets into the log no faster, by the numbers of the types.
-    package static let paces: [UInt16: Pace] = [
+    package static let paces: [UInt16: RateLimit] = [
         setProfile.rawValue: profilePace,
         requestState.rawValue: statePace,
         addAttachment.rawValue: journalPace,

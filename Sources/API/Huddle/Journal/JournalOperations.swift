@@ -154,8 +154,12 @@ struct JournalOperations: Sendable {
     }
 
     private func awaitRateLimit(on node: isolated Node) async throws(JournalError) {
-        guard let wait = node.stay.journalLimiter.reserve(within: .seconds(5), now: node.instant)
-        else { throw .tooFast(perSecond: CommandType.journalPace.perSecond) }
+        let now: Instant = node.instant
+        let wait: Duration = node.stay.journalLimiter.delay(now: now)
+        guard wait <= .seconds(5) else {
+            throw .tooFast(perSecond: CommandType.journalPace.perSecond)
+        }
+        node.stay.journalLimiter.charge(now: now)
         if wait > .zero { await node.sleep(for: wait) }
         guard !Task.isCancelled else { throw .cancelled }
     }

@@ -39,8 +39,8 @@ final class Membership {
     var lackedLevel: FeatureLevel?
     /// The stored room of the same name that this one has replaced, once that was looked for.
     var namesake: (room: RoomID, stem: String)??
-    var journalLimiter: RateLimiter = RateLimiter(CommandType.journalPace)
-    var stateLimiter: RateLimiter = RateLimiter(CommandType.statePace)
+    var journalLimiter: TokenBucket = TokenBucket(CommandType.journalPace)
+    var stateLimiter: TokenBucket = TokenBucket(CommandType.statePace)
     let updates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
     let notices: Broadcast<Notice> = Broadcast(capacity: 256)
     /// The running attempt to join the room's shared session.

@@ -36,7 +36,7 @@ extension Session {
 
     private func state(on node: isolated Node) async throws(HuddleError) -> SharedState {
         guard node.isCurrent(key.membership) else { throw node.isStopped ? .stopped : .notJoined }
-        try node.stay.stateLimiter.take("state requests", now: node.instant)
+        try node.stay.stateLimiter.admit("state requests", now: node.instant)
         let requester: ParticipantID =
             node.registry[key].participation.local?.participantID ?? .zero
         let request: RequestID = node.takeRequest()

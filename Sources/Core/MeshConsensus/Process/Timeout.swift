@@ -68,8 +68,6 @@ struct Timeout: Sendable {
     /// How long, besides a round trip, probes may go unanswered after a leader's port was reported closed.
     static let closedPort: Duration = .milliseconds(10)
     static let closedPortProbe: Timeout = Timeout(4, over: 8)
-    /// The least average time between two reports of a closed port that are followed up.
-    static let closedPortInterval: Duration = .milliseconds(250)
     /// A member that is heard this soon after its eviction was suspected falsely.
     static let falseSuspicion: Duration = .seconds(10)
     static let cautionLifetime: Duration = .seconds(300)
@@ -123,11 +121,6 @@ struct Timeout: Sendable {
     static let shortestRequestRetry: Duration = .milliseconds(20)
     static let longestRequestRetry: Timeout = Timeout(240, slack: 4)
     static let leaderReadRetry: Duration = .milliseconds(60) + .nanoseconds(1)
-    /// What a command and a byte cost of a node's budget, and how far ahead it may spend.
-    static let commandCost: Duration = .microseconds(200)
-    static let batchedCommandCost: Duration = .microseconds(20)
-    static let byteCost: Duration = .nanoseconds(25)
-    static let commandBurst: Duration = .milliseconds(500)
 
     // MARK: Joining and leaving
 

@@ -35,7 +35,7 @@ struct Sequencer: Sendable {
 
     private struct PaceKey: Hashable, Sendable {
         let node: NodeID
-        let pace: Pace
+        let pace: RateLimit
     }
 
     /// The commands that are in the log and not applied; each followed its origin's `floor` without a gap.
@@ -44,8 +44,8 @@ struct Sequencer: Sendable {
     private var held: [CommandKey: Command] = [:]
     /// The confirmations that are in the log and not applied.
     private var confirmations: Int = 0
-    /// When each node's paced commands so far are paid for.
-    private var paced: [PaceKey: Instant] = [:]
+    /// The buckets for the types of commands that have a rate limit of their own.
+    private var paced: [PaceKey: TokenBucket] = [:]
     private var budget: CommandBudget = CommandBudget()
     private var waiters: [Waiter] = []
 
@@ -183,9 +183,11 @@ struct Sequencer: Sendable {
             return .refused(.badSignature)
         }
         if let pace {
-            // order: each element is judged by itself
-            if paced.count >= 4 * Limits.members { paced = paced.filter { $0.value > now } }
-            paced[pace] = pace.pace.taking(paced[pace] ?? now, at: now)
+            if paced.count >= 4 * Limits.members {
+                // order: each element is judged by itself
+                paced = paced.filter { !$0.value.isFull(now: now) }
+            }
+            paced[pace, default: TokenBucket(pace.pace)].charge(now: now)
         }
         budget.charge(command, now: now)
         let position: Position = context.log.sequence(.command(command))
@@ -202,10 +204,7 @@ struct Sequencer: Sendable {
 
     /// Returns whether a pace allows a command; half of its burst is forgiven, because packets bunch up.
     private func allows(_ key: PaceKey, now: Instant) -> Bool {
-        let tolerance: Duration = .nanoseconds(
-            key.pace.interval.wholeNanoseconds * Int64(key.pace.burst) / 2
-        )
-        return paced[key].map { key.pace.next(after: $0) - tolerance <= now } ?? true
+        paced[key].map { $0.delay(now: now) <= key.pace.fillTime / 2 } ?? true
     }
 
     private func refusal(of command: Command, _ context: Context) -> Message.Reply.Status? {

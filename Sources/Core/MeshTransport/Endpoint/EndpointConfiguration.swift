@@ -58,17 +58,17 @@ package struct EndpointConfiguration: Sendable {
     /// How long a half-open handshake waits after its HS1 last came, 5 s.
     package var halfOpenLife: Duration = .seconds(5)
     /// Initiations a second and at once from a source whose cookie is valid.
-    package var sourceRate = (perSecond: 10.0, burst: 20.0)
+    package var sourceRate: RateLimit = RateLimit(perSecond: 10, burst: 20)
     /// Initiations in a second that are answered without a cookie, 32.
-    package var cookielessRate = 32.0
+    package var cookielessRate: RateLimit = RateLimit(perSecond: 32)
     /// Initiations a second that cost a scalar multiplication, 100.
-    package var arithmeticRate = 100.0
+    package var arithmeticRate: RateLimit = RateLimit(perSecond: 100)
     /// The part of ``arithmeticRate`` that code mode may use.
-    package var arithmeticShareOfCodes = 0.5
+    package var codeArithmeticRate: RateLimit = RateLimit(perSecond: 50)
     /// Answers RETRY and repeats of HS2, a second and at once, for each of the 1,024 groups of sources.
-    package var retryRate: (perSecond: Double, burst: Double) = (20, 64)
+    package var retryRate: RateLimit = RateLimit(perSecond: 20, burst: 64)
     /// Initiations a second from the address of a live peer, which no flood can starve.
-    package var peerRate = 2.0
+    package var peerRate: RateLimit = RateLimit(perSecond: 2)
     /// Dials under way at once.
     package var dialsMaximum = 128
     /// The suite is ChaCha20-Poly1305 even where both machines have AES.

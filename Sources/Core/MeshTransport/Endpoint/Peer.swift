@@ -60,9 +60,8 @@ final class Peer {
         (nodeID, incarnation, self.context) = (claim.nodeID, claim.incarnation, context)
         connection = Self.connect(nodeID, context, now: now)
         paths = PathManager(path, now: now)
-        relayBudget = TokenBucket(perSecond: Self.relayRate, burst: 250_000, now: now)
-        let rate: Double = context.configuration.peerRate
-        handshakes = TokenBucket(perSecond: rate, burst: rate, now: now)
+        relayBudget = TokenBucket(RateLimit(perSecond: Int(Self.relayRate), burst: 250_000))
+        handshakes = TokenBucket(context.configuration.peerRate)
         (lastHeard, nextAttempt) = (now, now)
         wake()
     }

@@ -18,11 +18,9 @@ struct HandshakeGuard {
         let key: (UInt64, UInt64) = (context.secrets.word(), context.secrets.word())
         sources = SourceBuckets(key: key, rate: limits.sourceRate)
         replies = SourceBuckets(key: key, rate: limits.retryRate)
-        func bucket(_ rate: Double) -> TokenBucket {
-            TokenBucket(perSecond: rate, burst: rate, now: now)
-        }
-        (cookieless, arithmetic) = (bucket(limits.cookielessRate), bucket(limits.arithmeticRate))
-        codeArithmetic = bucket(limits.arithmeticRate * limits.arithmeticShareOfCodes)
+        cookieless = TokenBucket(limits.cookielessRate)
+        arithmetic = TokenBucket(limits.arithmeticRate)
+        codeArithmetic = TokenBucket(limits.codeArithmeticRate)
     }
 
     /// Returns whether an HS1 may be processed, and replies with RETRY if it needs a cookie.
@@ -96,7 +94,7 @@ struct HandshakeGuard {
     private mutating func takeArithmetic(_ mode: HandshakeMode, now: Instant) -> Bool {
         let hasToken: Bool =
             (mode != .code || codeArithmetic.has(now: now)) && arithmetic.take(now: now)
-        if hasToken, mode == .code { _ = codeArithmetic.take(now: now) }
+        if hasToken, mode == .code { codeArithmetic.charge(now: now) }
         return context.check(hasToken, or: \.overBudget)
     }
 }

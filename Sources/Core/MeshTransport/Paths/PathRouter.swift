@@ -91,7 +91,7 @@ final class PathRouter {
             let sender: UInt64 = peer.nodeID.words.0
             if target == context.nodeID.words.0 {
                 arrived.append((datagram, SocketAddress(relay: sender, peer: origin)))
-            } else if peer.relayBudget.take(Double(max(datagram.count, 256)), now: now) {
+            } else if peer.relayBudget.take(max(datagram.count, 256), now: now) {
                 relay(datagram, via: target, to: target, from: sender, now: now)
                 context.statistics.relayed += 1
             }
