@@ -77,29 +77,6 @@ import Testing
         }
     }
 
-    @Test("of each sender five a second are shown, whatever the others do")
-    func gate() {
-        func node(_ number: UInt8) -> NodeID {
-            NodeID(Array(repeating: number, count: 32)) ?? .zero
-        }
-        var gate = NoticeLimiter()
-        let start = Instant(nanoseconds: 1_000_000_000)
-        var shown = 0
-        func admits(_ number: UInt8, _ milliseconds: Int) -> Bool {
-            gate.admits(node(number), at: start + .milliseconds(milliseconds))
-        }
-        for step in 0..<10 where admits(1, 10 * step) { shown += 1 }
-        #expect(shown == 5)
-        let others = admits(2, 100)
-        #expect(others)
-        // The first is a second old: there is one place again, and then none.
-        let answers = [admits(1, 999), admits(1, 1000), admits(1, 1005)]
-        #expect(answers == [false, true, false])
-        // More senders than a room has members at a time come and go.
-        let many = (0..<200).allSatisfy { admits(UInt8($0), 10_000 + 1000 * $0) }
-        #expect(many)
-    }
-
     @Test("a notice goes to every node of the room, and to the readers of its session alone")
     func room() async throws {
         let stage = try Stage()
@@ -136,7 +113,7 @@ import Testing
         #expect(heard == ["paused"])
         for await notice in await session.notices { Issue.record("it is over: \(notice)") }
 
-        // Ben is shown no more than five a second, and counts the others.
+        // Ben is shown five at once and five more a second, and counts the others.
         let flood = await room.notices()
         let begin = ContinuousClock.now
         for number in 0..<20 {
@@ -154,10 +131,10 @@ import Testing
             payloads: [NoticeBody(subject: .invitation(7, activity: "a.b"), text: "20").bytes]
         )
         try await anna.send(last, in: hall.membership, until: .finished)
-        let seconds = Int((ContinuousClock.now - begin) / .seconds(1))
+        let refilled = Int((ContinuousClock.now - begin) / .milliseconds(200))
         let dropped = Int(await ben.messageStatistics.refused)
         let shown = 21 - dropped
-        #expect(shown <= 5 * (seconds + 1) && shown > 0)
+        #expect(shown <= 5 + refilled && shown > 0)
         var numbers: [Int] = []
         for await notice in flood {
             numbers.append(Int(notice.text) ?? -1)

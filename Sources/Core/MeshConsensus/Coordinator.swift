@@ -32,7 +32,7 @@ struct Coordinator: Sendable {
         (self.context, lastTick, joiner) = (context, now, Joiner(now: now))
         (pipeline, merges) = (CommandPipeline(now: now), MergeNegotiator(now: now))
         (election, quorum) = (Election(now: now), QuorumWatch(now: now))
-        (monitor, relays) = (PeerMonitor(now: now), RelayRouter(now: now))
+        (monitor, relays) = (PeerMonitor(now: now), RelayRouter())
         auditor = HeadAuditor(now: now)
     }
 

@@ -309,36 +309,29 @@ package struct DiscoveryStatistics: Hashable, Sendable {
     package init() {}
 }
 
-/// Counts datagrams a second, by source and in total; fixed in size.
+/// Limits datagrams by source and in total; bounded in size.
 struct SourceRate: Sendable {
-    private var second: Int64 = .min
-    private(set) var total = 0
-    private var counts: [(address: SocketAddress, count: Int)] = []
+    static let perSource: Int = 20
+    static let perSecond: Int = 500
 
-    static let perSource = 20
-    static let perSecond = 500
-    static let sources = 64
+    /// The datagrams that were allowed in the clock's current second.
+    private(set) var total: Int = 0
+    private var second: Int64 = .min
+    private var all: TokenBucket = TokenBucket(RateLimit(perSecond: SourceRate.perSecond))
+    private var sources: TokenBucketTable<SocketAddress> = TokenBucketTable(
+        RateLimit(perSecond: SourceRate.perSource),
+        capacity: 64
+    )
 
     mutating func allows(_ source: SocketAddress, now: Instant) -> Bool {
-        let current = now.nanoseconds / 1_000_000_000
-        if current != second {
-            second = current
-            total = 0
-            counts.removeAll(keepingCapacity: true)
-        }
-        guard total < Self.perSecond else { return false }
         // On loopback processes share an address, so the port tells them apart.
-        let name = source.isLoopback ? source : source.with(port: 0)
-        if let index = counts.firstIndex(where: { $0.address == name }) {
-            // A loud source spends its own share only.
-            guard counts[index].count < Self.perSource else { return false }
-            counts[index].count += 1
-            total += 1
-            return true
-        }
-        total += 1
-        // Beyond the table's size the total alone bounds.
-        if counts.count < Self.sources { counts.append((name, 1)) }
+        let name: SocketAddress = source.isLoopback ? source : source.with(port: 0)
+        // A loud source spends its own share only.
+        guard all.has(now: now), sources.take(for: name, now: now) else { return false }
+        all.charge(now: now)
+        let current: Int64 = now.nanoseconds / 1_000_000_000
+        total = current == second ? total + 1 : 1
+        second = current
         return true
     }
 }

@@ -51,7 +51,10 @@ final class Participation {
     let arbitration: Arbitration
     let latest: LatestValues
     let reunion: Reunion
-    private var notices: NoticeLimiter = NoticeLimiter()
+    private var notices: TokenBucketTable<NodeID> = TokenBucketTable(
+        RateLimit(perSecond: 5),
+        capacity: Limits.members
+    )
 
     init(_ port: SessionPort) {
         self.port = port
@@ -119,7 +122,7 @@ final class Participation {
         case .state: return transfer.receive(try StateMessage(decoding: payload), from: sender.id)
         case .move: try arbitration.receive(payload, from: sender)
         case .notice:
-            guard notices.admits(sender.process.nodeID, at: port.now) else { return false }
+            guard notices.take(for: sender.process.nodeID, now: port.now) else { return false }
             port.emit(.notice(port.session, sender, payload))
         case .application, .messenger: assertionFailure("the application reads this channel")
         }

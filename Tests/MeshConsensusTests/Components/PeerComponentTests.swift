@@ -82,7 +82,7 @@ import Testing
     @Test("messages take a helper until the direct path is heard again")
     func detour() {
         var context = Context.fixture(me: 2)
-        var router = RelayRouter(now: context.now)
+        var router = RelayRouter()
         context.pass(100)
         router.consider(peer(3), for: 1, isElecting: false, &context)
         #expect(router.nextRetry == .distantFuture, "no direct probe has failed yet")
@@ -96,7 +96,7 @@ import Testing
     @Test("a relayed message is taken once, and only with its origin's signature")
     func replay() {
         var context = Context.fixture(me: 2)
-        var router = RelayRouter(now: context.now)
+        var router = RelayRouter()
         let header = MessageHeader(sender: 1, receiver: 2, epoch: .zero, roomTag: 0)
         let inner = Message.readIndex(nonce: 1).encoded(header)
         var relay = Message.Relay(origin: 1, target: 2, counter: 5, isDeaf: false, inner: inner)

@@ -22,7 +22,9 @@ final class Router: Sendable {
 
     private let endpoint: WebEndpoint
     private let actions: Actions
-    private let limiter: Mutex<RateLimiter> = Mutex(RateLimiter())
+    private let limiter: Mutex<TokenBucketTable<String>> = Mutex(
+        TokenBucketTable(RateLimit(perSecond: 120, burst: 600), capacity: 4096)
+    )
 
     init(_ endpoint: WebEndpoint, actions: Actions) {
         (self.endpoint, self.actions) = (endpoint, actions)
@@ -70,7 +72,10 @@ final class Router: Sendable {
         let isRead: Bool = ["GET", "HEAD"].contains(request.method)
         let isUpload: Bool =
             route.count == 2 && route[0] == "upload" && role != nil && role != .visitor
-        try limiter.withLock { try $0.charge(isRead ? 1 : isUpload ? 4 : 20, to: client) }
+        let cost: Int = isRead ? 1 : isUpload ? 4 : 20
+        guard limiter.withLock({ $0.take(cost, for: client, now: SystemClock.now()) }) else {
+            throw HTTPError(429, "too many requests; wait a few seconds")
+        }
         try endpoint.checkOrigin(of: request)
         guard let role else { throw Self.invalidLink }
         if isRead {

@@ -8,8 +8,10 @@ struct HeadAuditor: Sendable {
     private var nextRound: Instant
     /// The newest heads of the current leader, oldest first.
     private var heads: [SignedHead] = []
-    /// The signatures that were checked in this round.
-    private var checkCount: Int = 0
+    /// Limits the signatures that are checked.
+    private var checks: TokenBucket = TokenBucket(
+        RateLimit(perSecond: ConsensusLimits.headsChecked)
+    )
     /// Selects the member that gets the newest head.
     private var turn: Int = 0
 
@@ -25,7 +27,7 @@ struct HeadAuditor: Sendable {
         guard context.now >= deadline(context), let signing = context.signing,
             let view = context.view
         else { return }
-        (nextRound, checkCount) = (context.now + Timeout.period, 0)
+        nextRound = context.now + Timeout.period
         let others: [ProcessID] = view.members.map(\.process).filter { $0 != context.me }
         guard !others.isEmpty else { return }
         if context.isLeading {
@@ -43,9 +45,8 @@ struct HeadAuditor: Sendable {
     mutating func receive(_ head: SignedHead, _ context: inout Context) {
         guard let signing = context.signing, let view = context.view, head.epoch == view.epoch,
             !context.isLeading, let leader = view.leader, !context.peers.isDistrusted(leader.tag),
-            !heads.contains(head), checkCount < ConsensusLimits.headsChecked
+            !heads.contains(head), checks.take(now: context.now)
         else { return }
-        checkCount += 1
         guard signing.verify(.head, leader.nodeID, head.signedBytes, head.signature) else {
             return context.statistics.badSignatures += 1
         }

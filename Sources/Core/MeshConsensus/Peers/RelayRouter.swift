@@ -12,11 +12,15 @@ struct RelayRouter: Sendable {
     private(set) var nextRetry: Instant = .distantFuture
     /// The counters that each origin has used.
     private var windows: TagMap<RelayWindow> = TagMap()
-    /// The started kibibytes that each member has sent in the current period.
-    private var spent: TagMap<Int> = TagMap()
-    private var periodStart: Instant
-
-    init(now: Instant) { periodStart = now }
+    /// What each member may have forwarded, and may deliver here; a token is a started kibibyte.
+    private var carried: TokenBucketTable<UInt64> = TokenBucketTable(
+        RateLimit(perSecond: ConsensusLimits.relaysCarried),
+        capacity: ConsensusLimits.links
+    )
+    private var received: TokenBucketTable<UInt64> = TokenBucketTable(
+        RateLimit(perSecond: ConsensusLimits.relaysReceived),
+        capacity: ConsensusLimits.links
+    )
 
     /// Uses a helper that has reached a member, if the direct path to that member is broken.
     mutating func consider(
@@ -80,8 +84,12 @@ struct RelayRouter: Sendable {
             context.statistics.relaysRefused += 1
             return nil
         }
-        let limit: Int = isMine ? ConsensusLimits.relaysReceived : ConsensusLimits.relaysCarried
-        if !charge(sender.tag, bytes: relay.inner.count, limit: limit, now: context.now) {
+        let cost: Int = 1 + relay.inner.count / 1024
+        let isWithinLimit: Bool =
+            isMine
+            ? received.take(cost, for: sender.tag, now: context.now)
+            : carried.take(cost, for: sender.tag, now: context.now)
+        if !isWithinLimit {
             context.statistics.relaysOverBound += 1
         } else if !isMine {
             context.statistics.relaysCarried += 1
@@ -133,12 +141,5 @@ struct RelayRouter: Sendable {
         windows[origin.tag] = window
         assert(windows.count <= ConsensusLimits.links)
         return true
-    }
-
-    private mutating func charge(_ tag: UInt64, bytes: Int, limit: Int, now: Instant) -> Bool {
-        if now - periodStart >= Timeout.period { (periodStart, spent) = (now, TagMap()) }
-        let units: Int = (spent[tag] ?? 0) + 1 + bytes / 1024
-        if units <= limit { spent[tag] = units }
-        return units <= limit
     }
 }
