@@ -149,7 +149,7 @@ let package = Package(
         ),
         layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus", "MeshStore"]),
         layer("CLI/HuddleText", ["CText"]),
-        layer("CLI/HuddleConsole", ["HuddleText", "Huddle", "MeshWire"]),
+        layer("CLI/HuddleConsole", ["HuddleText", "Huddle", "MeshNet", "MeshWire"]),
         layer(
             "CLI/HuddleDesktop",
             ["CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire"]

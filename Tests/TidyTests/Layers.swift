@@ -58,7 +58,7 @@ enum Layers {
             "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MessageCoding",
             "MeshMessaging", "MeshTimeline", "MeshWire", "CConcurrency",
         ],
-        "HuddleConsole": ["HuddleText", "Huddle", "MeshWire"],
+        "HuddleConsole": ["HuddleText", "Huddle", "MeshNet", "MeshWire"],
         "HuddleMeasurement": [
             "Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire",
         ],
@@ -191,7 +191,6 @@ enum Layers {
         "Sources/API/HuddleTesting/GlobalJobs.swift",
         "Sources/API/HuddleSQLite/SQLiteConnection.swift",
         // The command's own calls of the system: processes, signals, terminal.
-        "Sources/CLI/HuddleConsole/ChildProcess.swift",
         "Sources/CLI/HuddleConsole/Signals.swift",
         "Sources/CLI/HuddleConsole/SystemCalls.swift",
         "Sources/CLI/HuddleCommand/SourceCommit.swift",

@@ -1,42 +1,26 @@
 import Foundation
 import Glibc
 
-/// The processes below one that adopts orphans, whatever groups and sessions they have made.
-package struct Descendants: Sendable {
-    package struct Entry {
-        package let id: Int32
-        package let group: Int32
+/// The processes below this one, which adopts orphans, whatever groups and sessions they have made.
+struct Descendants: Sendable {
+    struct Entry {
+        let id: Int32
+        let group: Int32
         fileprivate let parent: Int32
         fileprivate let ignoredSignals: UInt64
 
-        package func ignores(_ signal: Int32) -> Bool {
+        func ignores(_ signal: Int32) -> Bool {
             ignoredSignals >> UInt64(signal - 1) & 1 == 1
         }
     }
 
-    private let root: Int32
-
-    /// `root` is this process, or a child that it has not yet waited for.
-    package init(of root: Int32 = getpid()) { self.root = root }
-
-    /// Kills those of this process, and waits until none is left.
-    package static func killAll() {
-        while true {
-            while waitForChild(-1, options: WNOHANG) != nil {}
-            // Unlike a search, this misses no process that is just forking.
-            guard hasChildren() else { return }
-            Descendants().send(SIGKILL)
-            usleep(2000)
-        }
-    }
-
     /// Sends a signal to all, parents first.
-    package func send(_ signal: Int32, except isSpared: (Entry) -> Bool = { _ in false }) {
+    func send(_ signal: Int32, except isSpared: (Entry) -> Bool = { _ in false }) {
         for entry in find() where !isSpared(entry) { kill(entry.id, signal) }
     }
 
     /// Stops all, including those that are born meanwhile.
-    package func freeze() {
+    func freeze() {
         var stopped: Set<Int32> = []
         var count: Int
         repeat {
@@ -45,10 +29,11 @@ package struct Descendants: Sendable {
         } while stopped.count > count
     }
 
-    /// Kills all, which must be frozen.
+    /// Kills all; they are stopped first, so that none sees another one die and fails because of that.
     ///
     /// Children go first. The kernel would otherwise send SIGHUP to a stopped group that loses its parent.
-    package func killFrozen() {
+    func killAll() {
+        freeze()
         for entry in find().reversed() { kill(entry.id, SIGKILL) }
     }
 
@@ -59,7 +44,7 @@ package struct Descendants: Sendable {
             by: \.parent
         )
         var found: [Entry] = []
-        var level: [Entry] = children.removeValue(forKey: root) ?? []
+        var level: [Entry] = children.removeValue(forKey: getpid()) ?? []
         while !level.isEmpty {
             found += level
             level = level.flatMap { children.removeValue(forKey: $0.id) ?? [] }

@@ -1,8 +1,8 @@
 import Glibc
 import Huddle
 
-// Every call of this module into C that takes a pointer: the one file here, beside `ChildProcess`
-// and `Signals`, that holds `unsafe`.
+// Every call of this module into C that takes a pointer: the one file here, beside `Signals`,
+// that holds `unsafe`.
 
 /// Writes all of `bytes`; what a closed reader misses is lost.
 ///
@@ -69,35 +69,6 @@ package func makeChannelToChild() throws(Failure) -> (own: Int32, inherited: Int
     }
     _ = fcntl(ends[0], F_SETFD, FD_CLOEXEC)
     return (ends[0], ends[1])
-}
-
-/// How a child has ended.
-package struct ChildExit {
-    package let id: Int32
-    /// The signal that has killed it.
-    package let signal: Int32?
-    /// Its status as a shell reports it.
-    package let status: Int32
-}
-
-/// Calls `waitpid`; returns `nil` if no such child has ended.
-package func waitForChild(_ wanted: Int32, options: Int32 = 0) -> ChildExit? {
-    var status: Int32 = 0
-    var id: Int32
-    repeat { id = unsafe waitpid(wanted, &status, options) } while id < 0 && errno == EINTR
-    guard id > 0 else { return nil }
-    let signal: Int32? = status & 0x7f == 0 ? nil : status & 0x7f
-    return ChildExit(
-        id: id,
-        signal: signal,
-        status: signal.map(Signals.exitCode) ?? (status >> 8) & 0xff
-    )
-}
-
-/// Whether this process has a child that it has not waited for.
-package func hasChildren() -> Bool {
-    var info: siginfo_t = unsafe siginfo_t()
-    return unsafe waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0
 }
 
 /// Writes one byte to a socket without waiting; a signal handler may call it.

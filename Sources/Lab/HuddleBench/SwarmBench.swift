@@ -27,7 +27,7 @@ struct SwarmBench {
         var processes: [ChildProcess] = []
         defer {
             for process in processes { process.signal(SIGKILL) }
-            for process in processes { while process.reap() == nil { usleep(1000) } }
+            for process in processes { process.wait() }
             try? FileManager.default.removeItem(atPath: folder)
         }
         let plain: Duration = try plainTransfer(over: lan)
@@ -99,16 +99,13 @@ struct SwarmBench {
         below folder: String
     ) throws(Failure) -> ChildProcess {
         makeDirectories("\(folder)/\(name)/run/huddle")
-        return try ChildProcess.start(
+        return try ProcessLaunch(
             [
-                "--net=\(host.path)", executable, "up", "--no-room", "--name", name, "--accept",
-                "all", "--parent", "\(getpid())",
+                "nsenter", "--net=\(host.path)", executable, "up", "--no-room", "--name", name,
+                "--accept", "all", "--parent", "\(getpid())",
             ],
-            program: "nsenter",
-            environment: DemoNode.environment(below: "\(folder)/\(name)"),
-            output: .nothing,
-            errors: .nothing
-        )
+            environment: DemoNode.environment(below: "\(folder)/\(name)")
+        ).start()
     }
 
     private func connect(to path: String) throws(Failure) -> ControlClient {

@@ -39,13 +39,12 @@ package final class DemoNode {
         if !resumes { arguments.append("--no-room") }
         if !fault.isEmpty { arguments += ["--fault", fault] }
         arguments += ["--ready-descriptor", "3", "--parent", "\(getpid())"]
-        process = try ChildProcess.start(
-            arguments,
+        process = try ProcessLaunch(
+            [executable] + arguments,
             environment: Self.environment(below: folder),
-            output: .nothing,
             errors: .file("\(folder)/log"),
             passing: writing
-        )
+        ).start()
     }
 
     deinit {
@@ -140,15 +139,8 @@ package final class DemoNode {
     /// Waits for the process's end, and ends it by force if it takes longer.
     func reap(within timeout: Duration) {
         guard let process else { return }
-        let deadline = SystemClock.now() + timeout
-        var isForced = false
-        while process.reap() == nil {
-            if SystemClock.now() > deadline, !isForced {
-                process.signalGroup(SIGKILL)
-                isForced = true
-            }
-            usleep(5000)
-        }
+        if process.wait(within: timeout) == nil { process.signalGroup(SIGKILL) }
+        process.wait()
         self.process = nil
     }
 

@@ -231,40 +231,22 @@ func status(_ path: String) throws(SystemError) -> linux_status {
     return status
 }
 
-/// Starts a program with a descriptor of ours; the words are joined, each with a zero byte behind it.
-func spawn(
-    _ path: String,
-    arguments: [UInt8],
-    environment: [UInt8],
-    connection: Int32,
-    prints: Bool
-) -> Int32 {
+/// Starts a program; each word ends with a zero byte.
+func spawn(_ how: linux_launch, arguments: [UInt8], environment: [UInt8]) -> Int32 {
     unsafe linux_spawn(
-        path,
+        how,
         arguments,
         Int64(arguments.count),
         environment,
-        Int64(environment.count),
-        connection,
-        prints
+        Int64(environment.count)
     )
 }
 
-/// Starts a program in this process's group; the words are joined as for `spawn`.
-func spawnAttached(arguments: [UInt8], environment: [UInt8], witness: Int32) -> Int32 {
-    unsafe linux_spawn_attached(
-        arguments,
-        Int64(arguments.count),
-        environment,
-        Int64(environment.count),
-        witness
-    )
-}
-
-/// `waitpid`, without waiting; `nil` while the process runs.
-func reap(_ process: Int32) throws(SystemError) -> Int32? {
-    var status: Int32 = 0
-    return try checked("waitpid", unsafe linux_reap(process, &status)) == 0 ? nil : status
+/// Opens a file for appending, and creates it with mode 0600; returns a descriptor or a negated `errno`.
+func openForAppending(_ path: String) -> Int32 {
+    let flags: Int32 = O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC
+    let descriptor: Int32 = unsafe open(path, flags, 0o600)
+    return descriptor < 0 ? -errno : descriptor
 }
 
 /// `socketpair`: two connected ends that never wait.

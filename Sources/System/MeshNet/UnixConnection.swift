@@ -43,6 +43,15 @@ package final class UnixConnection {
         self.init(socket)
     }
 
+    /// Returns a connection, and its other end for a child process, which expects it to block.
+    package static func makePair() throws(SystemError) -> (own: UnixConnection, other: UnixClient) {
+        let ends: (own: Int32, other: Int32) = try makeSocketPair()
+        let own: UnixConnection = UnixConnection(try Descriptor("socketpair", ends.own))
+        let other: UnixClient = try UnixClient(descriptor: ends.other)
+        try checked("fcntl", linux_set_nonblocking(ends.other, false))
+        return (own, other)
+    }
+
     /// The descriptor, for ``EventLoop/register(_:readable:writable:handler:)``.
     package var descriptor: Int32 { socket.number }
 

@@ -89,7 +89,7 @@ package actor MPVPlayer {
     private let hear: @Sendable (Output, Instant) -> Void
     private let environment: [String: String]
 
-    private var process: OwnedProcess?
+    private var process: ChildProcess?
     private var socket: UnixConnection?
     private var registration: LoopRegistration?
     var connection = MPVConnection()

@@ -14,9 +14,9 @@ enum MPVProcess {
     static func start(
         _ options: PlayerOptions,
         environment: [String: String]
-    ) throws(PlayerError) -> (process: OwnedProcess, connection: UnixConnection) {
+    ) throws(PlayerError) -> (process: ChildProcess, connection: UnixConnection) {
         var arguments =
-            options.arguments + ["--input-ipc-client=fd://\(OwnedProcess.childDescriptor)"]
+            options.arguments + ["--input-ipc-client=fd://\(ProcessLaunch.passedDescriptor)"]
         var environment: [String: String] = environment
         // A shared film is served on loopback, and its token must not reach a proxy.
         environment["no_proxy"] = "127.0.0.1," + (environment["no_proxy"] ?? "")
@@ -36,17 +36,23 @@ enum MPVProcess {
         _ arguments: [String],
         _ environment: [String: String],
         prints: Bool = false
-    ) throws(PlayerError) -> (process: OwnedProcess, connection: UnixConnection) {
+    ) throws(PlayerError) -> (process: ChildProcess, connection: UnixConnection) {
         guard let path = find(program, environment["PATH"]) else {
             throw .playerNotFound(program: program)
         }
         do {
-            return try OwnedProcess.start(
-                path: path,
-                arguments: arguments,
+            let (own, other) = try UnixConnection.makePair()
+            defer { withExtendedLifetime(other) {} }
+            let output: ProcessLaunch.Stream = prints ? .descriptor(other.descriptor) : .nothing
+            let launch: ProcessLaunch = ProcessLaunch(
+                [path] + arguments,
                 environment: environment.map { "\($0.key)=\($0.value)" },
-                prints: prints
+                output: output,
+                errors: output,
+                passing: other.descriptor,
+                endsWithThread: true
             )
+            return (try ChildProcess(launch), own)
         } catch {
             throw error.isMissing ? .playerNotFound(program: program) : .system("\(error)")
         }
@@ -100,8 +106,8 @@ enum MPVProcess {
             text += bytes
             if isClosed { break }
         }
-        process.signal(.kill)
-        while !process.reap() { _ = waitReadable([], until: SystemClock.now() + .milliseconds(1)) }
+        process.signal(SIGKILL)
+        process.wait()
         return String(decoding: text, as: UTF8.self)
     }
 }

@@ -1,3 +1,4 @@
+import Foundation
 import MeshNet
 import MeshWire
 import Synchronization
@@ -9,10 +10,10 @@ import Synchronization
 final class ProcessEnding: Sendable {
     private struct State {
         var timer: LoopTimer?
-        var signal: OwnedProcess.Signal?
+        var signal: Int32?
     }
 
-    private let process: OwnedProcess
+    private let process: ChildProcess
     private let loop: EventLoop
     private let began: Instant
     private let isDone: @Sendable () -> Void
@@ -24,7 +25,7 @@ final class ProcessEnding: Sendable {
     )
 
     /// Begins with a process that was asked to quit; `isDone` is called on the loop's thread.
-    init(of process: OwnedProcess, on loop: EventLoop, isDone: @escaping @Sendable () -> Void) {
+    init(of process: ChildProcess, on loop: EventLoop, isDone: @escaping @Sendable () -> Void) {
         self.process = process
         self.loop = loop
         self.isDone = isDone
@@ -36,12 +37,12 @@ final class ProcessEnding: Sendable {
 
     private func step() {
         let age = loop.now - began
-        let hasEnded = process.reap()
+        let hasEnded = process.reap() != nil
         let (timer, signal) = state.withLock { state in
-            let due: OwnedProcess.Signal? =
+            let due: Int32? =
                 if age >= Self.patience.terminated {
-                    .kill
-                } else if age >= Self.patience.asked { .terminate } else { nil }
+                    SIGKILL
+                } else if age >= Self.patience.asked { SIGTERM } else { nil }
             defer { state.signal = due }
             return (state.timer, due == state.signal ? nil : due)
         }

@@ -1,6 +1,7 @@
 import Glibc
 import Huddle
 import HuddleConsole
+import MeshNet
 
 /// `huddle up --detach`: starts the node as a process of its own and waits until it is ready.
 enum Detached {
@@ -20,14 +21,13 @@ enum Detached {
         defer { close(reading) }
         let child: ChildProcess
         do {
-            child = try ChildProcess.start(
-                arguments,
+            child = try ProcessLaunch(
+                [executable] + arguments,
                 environment: wholeEnvironment(),
-                output: .nothing,
                 errors: .file(places.log),
                 passing: writing,
                 newSession: true
-            )
+            ).start()
         } catch {
             close(writing)
             throw error
@@ -87,11 +87,7 @@ enum Detached {
     }
 
     private static func waitForExit(_ child: ChildProcess) -> Int32? {
-        for _ in 0..<100 {
-            if let code = child.reap() { return code }
-            usleep(20_000)
-        }
-        return nil
+        child.wait(within: .seconds(2))?.status
     }
 
     /// The line that the child writes; `nil` at its end, after the time, or on a signal.

@@ -2,6 +2,7 @@ import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshNet
 import MeshStore
 
 /// Where received files go unless the user names a folder.
@@ -29,18 +30,16 @@ enum DownloadFolder {
     static func configured(in configuration: String, home: String) -> FilePath? {
         guard let pipe = try? makePipe() else { return nil }
         defer { close(pipe.reading) }
-        let child: ChildProcess? = try? ChildProcess.start(
-            ["DOWNLOAD"],
-            program: "xdg-user-dir",
+        let child: ChildProcess? = try? ProcessLaunch(
+            ["xdg-user-dir", "DOWNLOAD"],
             environment: ["HOME=\(home)", "XDG_CONFIG_HOME=\(configuration)"],
-            output: .descriptor(pipe.writing),
-            errors: .nothing
-        )
+            output: .descriptor(pipe.writing)
+        ).start()
         close(pipe.writing)
         guard let child else { return nil }
         var output: [UInt8] = []
         while let bytes = readSome(pipe.reading), !bytes.isEmpty { output += bytes }
-        _ = waitForChild(child.id)
+        child.wait()
         let path: FilePath = FilePath(output.prefix { $0 != 0x0a && $0 != 0x0d })
         let isHome: Bool = [home, home + "/"].contains(path.description)
         return path.bytes.first == 0x2f && !isHome ? path : nil

@@ -3,6 +3,7 @@ import GroupActivities
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshNet
 
 /// `huddle open`: shows the address that an activity names for those who lack its program, and opens it.
 enum OpenCommand {
@@ -83,30 +84,19 @@ enum OpenCommand {
     }
 
     private static func open(_ url: String) throws(Failure) {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["xdg-open", url]
-        process.standardInput = FileHandle.nullDevice
-        process.standardOutput = FileHandle.nullDevice
-        process.standardError = FileHandle.nullDevice
-        let isOver = DispatchSemaphore(value: 0)
-        process.terminationHandler = { _ in isOver.signal() }
-        do {
-            try process.run()
-        } catch {
-            throw Failure("system", "xdg-open cannot be started: \(error.localizedDescription)")
-        }
+        let process: ChildProcess = try ProcessLaunch(
+            ["/usr/bin/env", "xdg-open", url],
+            environment: wholeEnvironment()
+        ).start()
         // Some browsers end with their last window only.
-        guard isOver.wait(timeout: .now() + 3) == .success, process.terminationStatus != 0 else {
-            return
-        }
+        guard let status = process.wait(within: .seconds(3))?.status, status != 0 else { return }
         throw Failure(
             "notOpened",
-            process.terminationStatus == 127
+            status == 127
                 ? "xdg-open is not installed"
-                : "xdg-open exited with status \(process.terminationStatus)",
+                : "xdg-open exited with status \(status)",
             hint: "open \(url) in a browser",
-            exit: process.terminationStatus == 127 ? ExitCode.unsupported : ExitCode.failure
+            exit: status == 127 ? ExitCode.unsupported : ExitCode.failure
         )
     }
 }

@@ -2,6 +2,7 @@ import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import MeshNet
 import MeshWire
 
 /// `huddle lock`: runs a command while this process holds a lock.
@@ -58,7 +59,7 @@ enum LockCommand {
         )
         SignalRelay.relay(SignalRelay.controlSignals, to: channel)
         sendByte(0, to: channel)
-        let exit: ChildExit? = waitForChild(supervisor)
+        let exit: ChildExit = supervisor.wait()
         let outcome: LockSupervisor.Outcome? = readSome(channel, limit: 1)?.first.flatMap(
             LockSupervisor.Outcome.init
         )
@@ -66,21 +67,21 @@ enum LockCommand {
         case .finished?, .interrupted?: break
         case .lost?: throw loss("the command was ended")
         case .lostBeforeStart?: throw loss("the command was not started")
-        case nil: Descendants.killAll()
+        case nil: Supervisor.killDescendants()
         }
         // A shell ends its script only if its child has died of the signal. Until the command
         // runs, Ctrl-C ends the supervisor instead.
-        if SignalRelay.wasInterrupted, outcome == .interrupted || exit?.signal == SIGINT {
+        if SignalRelay.wasInterrupted, outcome == .interrupted || exit.signal == SIGINT {
             Signals.takeDefaultAction(for: SIGINT)
         }
-        return exit?.status ?? ExitCode.failure
+        return exit.status
     }
 
     private static func startSupervisor(
         _ invocation: Invocation,
         under lock: LockInfo,
         connection: Int32
-    ) throws(Failure) -> (id: Int32, channel: Int32) {
+    ) throws(Failure) -> (process: ChildProcess, channel: Int32) {
         let channel: (own: Int32, inherited: Int32) = try makeChannelToChild()
         let inherited: [Int32] = [channel.inherited, dup(connection)]
         defer { for descriptor in inherited { close(descriptor) } }
@@ -90,14 +91,16 @@ enum LockCommand {
         if let grace = invocation.value("--kill-after") { head += ["--kill-after", grace] }
         // A process that ignores SIGCHLD gets no exit status.
         signal(SIGCHLD, SIG_DFL)
-        let child: Int32 = AttachedChild.start(
-            (head + ["supervisor", "--"]).map { Array($0.utf8) } + invocation.commandWords,
-            variables: ["HUDDLE_LOCK_TOKEN": String(lock.token)]
+        // The command's processes must not escape if the supervisor is killed.
+        ProcessTree.adoptOrphans()
+        let variable: [UInt8] = Array("HUDDLE_LOCK_TOKEN=".utf8)
+        let token: [UInt8] = variable + String(lock.token).utf8
+        let launch: ProcessLaunch = ProcessLaunch(
+            attached: (head + ["supervisor", "--"]).map { Array($0.utf8) }
+                + invocation.commandWords,
+            environment: rawEnvironment().filter { !$0.starts(with: variable) } + [token]
         )
-        guard child > 0 else {
-            throw Failure("system", "cannot start a process: \(systemMessage(-child))")
-        }
-        return (child, channel.own)
+        return (try launch.start(), channel.own)
     }
 
     private static func loss(_ consequence: String) -> Failure {

@@ -13,10 +13,7 @@ struct SupervisedCommand {
     static let shortGrace: Duration = .seconds(1)
     private static let stopSignals: [Int32] = [SIGTERM, SIGINT, SIGQUIT, SIGHUP]
 
-    /// Becomes readable when ``poll()`` may have news.
-    let descriptor: Int32
-
-    private let id: Int32
+    private var supervisor: Supervisor
     private let group: Int32 = getpgrp()
     private let witness: Int32
     private let grace: Duration
@@ -24,32 +21,34 @@ struct SupervisedCommand {
     private var stopRequest: (signal: Int32, reachedGroup: Bool)?
     private var owesContinue: Bool = false
     private var exit: ChildExit?
-    private var killTime: Instant?
 
     /// `grace` is the time that descendants get after the command has ended on request.
     init(_ words: [[UInt8]], grace: Duration) throws(Failure) {
-        let wakeup: (own: Int32, inherited: Int32) = try makeChannelToChild()
         let channel: (own: Int32, inherited: Int32) = try makeChannelToChild()
-        for end in [wakeup.inherited, channel.inherited] { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
+        _ = fcntl(channel.inherited, F_SETFD, FD_CLOEXEC)
         defer { close(channel.inherited) }
-        SignalRelay.relay([SIGCHLD], to: wakeup.inherited)
         // A service manager signals every process. The command would inherit SIG_IGN, but not a handler.
         for number in SignalRelay.controlSignals where !Signals.isIgnored(number) {
             signal(number) { _ in }
         }
         self.grace = grace
-        descriptor = wakeup.own
         witness = channel.own
-        id = AttachedChild.start(words, witness: channel.inherited)
-        guard id > 0 else {
-            let name: String = String(decoding: words[0], as: UTF8.self)
-            throw Failure(
+        let launch: ProcessLaunch = ProcessLaunch(
+            attached: words,
+            environment: rawEnvironment(),
+            witness: channel.inherited
+        )
+        supervisor = try Supervisor(launch) { error in
+            Failure(
                 "command",
-                "cannot run '\(name)': \(systemMessage(-id))",
-                exit: id == -ENOENT ? 127 : 126
+                "cannot run '\(launch.program)': \(systemMessage(error.code))",
+                exit: error.isMissing ? 127 : 126
             )
         }
     }
+
+    /// Becomes readable when ``poll()`` may have news.
+    var descriptor: Int32 { supervisor.descriptor }
 
     /// Whether the command has died of SIGINT.
     var wasInterrupted: Bool { exit?.signal == SIGINT }
@@ -66,6 +65,7 @@ struct SupervisedCommand {
         if Self.stopSignals.contains(number) { stopRequest = (number, reachedGroup) }
         // The group's SIGCONT may have come before a SIGTSTP that was passed on.
         let isOwed: Bool = number == SIGCONT && exchange(&owesContinue, with: false)
+        let id: Int32 = supervisor.commandID
         let ownGroup: Int32 = getpgid(id)
         guard !reachedGroup || ownGroup != group || isOwed else { return }
         kill(reachedGroup && ownGroup == id ? -id : id, number)
@@ -74,27 +74,22 @@ struct SupervisedCommand {
 
     /// Asks all processes to end, and kills those that are left after `grace`.
     mutating func terminate(within grace: Duration) {
-        let isFirst: Bool = killTime == nil
-        killTime = min(killTime ?? .distantFuture, SystemClock.now() + grace)
+        let isFirst: Bool = !supervisor.isEnding
+        supervisor.kill(after: grace)
         guard isFirst else { return }
-        // A second signal would cut short the cleanup of those that have had one with the command.
-        let shared: Int32? =
-            exit != nil && stopRequest?.reachedGroup == true ? stopRequest?.signal : nil
-        Descendants().send(SIGTERM) { entry in
-            shared.map { $0 != SIGHUP && entry.group == group && !entry.ignores($0) } ?? false
+        if exit != nil, let stopRequest, stopRequest.reachedGroup, stopRequest.signal != SIGHUP {
+            supervisor.terminate(received: (stopRequest.signal, group))
+        } else {
+            supervisor.terminate()
         }
-        Descendants().send(SIGCONT)
     }
 
     /// Returns the command's status once no process is left that must end; call it regularly.
     mutating func poll() -> Int32? {
-        if waitReadable([descriptor], within: .zero)[0] { _ = readSome(descriptor) }
-        while let child = waitForChild(-1, options: WNOHANG) {
-            if child.id == id, exit == nil { didExit(child) }
+        while let child = supervisor.nextExit() {
+            if child.id == supervisor.commandID, exit == nil { didExit(child) }
         }
-        guard let killTime, hasChildren() else { return exit?.status }
-        if SystemClock.now() >= killTime { Descendants().send(SIGKILL) }
-        return nil
+        return supervisor.isEnding && supervisor.hasProcesses ? nil : exit?.status
     }
 
     private mutating func didExit(_ child: ChildExit) {
@@ -118,7 +113,8 @@ struct SupervisedCommand {
     private func hasWitnessed(_ number: Int32) -> Bool {
         while waitReadable([witness], within: .zero)[0], readSome(witness)?.isEmpty == false {}
         sendByte(UInt8(number), to: witness)
-        let deadline: Instant = SystemClock.now() + (killTime == nil ? .milliseconds(200) : .zero)
+        let timeout: Duration = supervisor.isEnding ? .zero : .milliseconds(200)
+        let deadline: Instant = SystemClock.now() + timeout
         while SystemClock.now() < deadline {
             guard waitReadable([witness], within: .milliseconds(50))[0] else { continue }
             return readSome(witness)?.last == UInt8(number) + 128

@@ -17,7 +17,6 @@ final class Tool: Sendable {
     private let isInputCut: Flag = Flag()
     private let process: ChildProcess
     private let output: Int32
-    private let exitCode: Mutex<Int32?> = Mutex(nil)
 
     convenience init(_ program: String, _ arguments: [String], input: [UInt8]) throws(Failure) {
         try self.init(program, arguments) { write in try? write(input) }
@@ -42,17 +41,15 @@ final class Tool: Sendable {
         let sink: (reading: Int32, writing: Int32) = try makePipe()
         defer { close(sink.writing) }
         do {
-            process = try ChildProcess.start(
-                arguments,
-                program: program,
+            process = try ProcessLaunch(
+                [program] + arguments,
                 environment: ["LC_ALL=C.UTF-8"]
                     + wholeEnvironment().filter {
                         !$0.lowercased().hasPrefix("http_proxy=") && !$0.hasPrefix("LC_ALL=")
                     },
                 input: source.reading,
-                output: .descriptor(sink.writing),
-                errors: .nothing
-            )
+                output: .descriptor(sink.writing)
+            ).start()
         } catch {
             close(sink.reading)
             throw error
@@ -67,20 +64,14 @@ final class Tool: Sendable {
 
     deinit {
         close(output)
-        guard exitCode.withLock({ $0 == nil }) else { return }
-        process.signal(SIGKILL)
-        onThread { [process] in while process.reap() == nil { usleep(10_000) } }
+        process.discard()
     }
 
     /// Returns some output, none if there is none in time, or `nil` after a successful end.
     func read(within timeout: Duration) throws(HTTPError) -> [UInt8]? {
         guard waitReadable([output], within: timeout)[0] else { return [] }
         if let bytes = readSome(output, limit: 65_536), !bytes.isEmpty { return bytes }
-        let code: Int32? = exitCode.withLock { code in
-            code = code ?? process.reap()
-            return code
-        }
-        guard let code else {
+        guard let code = process.reap()?.status else {
             usleep(1000)
             return []
         }

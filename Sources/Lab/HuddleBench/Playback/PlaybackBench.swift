@@ -45,21 +45,18 @@ struct PlaybackBench {
     /// 20 minutes at 30 frames a second, with a key frame only every 8 s.
     private func makeFilm(in folder: String) throws(Failure) -> String {
         let film = "\(folder)/film.mkv"
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments =
+        let command: [String] =
             ["ffmpeg", "-v", "error", "-nostdin", "-f", "lavfi", "-i"]
             + ["testsrc2=size=320x180:rate=30", "-f", "lavfi", "-i"]
             + ["sine=frequency=440:beep_factor=4:sample_rate=48000", "-t", "1200"]
             + ["-c:v", "libx264", "-preset", "ultrafast", "-g", "250", "-keyint_min", "250"]
             + ["-sc_threshold", "0", "-pix_fmt", "yuv420p", "-c:a", "aac", film]
-        do {
-            try process.run()
-        } catch {
-            throw Failure("bench", "\(error)", exit: ExitCode.unsupported)
-        }
-        process.waitUntilExit()
-        guard process.terminationStatus == 0 else {
+        let launch: ProcessLaunch = ProcessLaunch(
+            command,
+            environment: wholeEnvironment(),
+            errors: .descriptor(2)
+        )
+        guard (try? ChildProcess(launch))?.wait().status == 0 else {
             throw Failure(
                 "bench",
                 "cannot generate the test video: ffmpeg is missing or failed",

@@ -44,13 +44,13 @@ final class Viewer {
         ]
         if !fault.isEmpty { arguments += ["--fault", fault] }
         if let invitation { arguments += ["--join", invitation] }
-        process = try ChildProcess.start(
-            arguments,
+        process = try ProcessLaunch(
+            [executable] + arguments,
             environment: DemoNode.environment(below: home),
             input: childInput,
             output: .descriptor(childOutput),
             errors: .file("\(home)/log")
-        )
+        ).start()
     }
 
     deinit {
@@ -110,10 +110,7 @@ final class Viewer {
     func end() {
         process.signal(SIGCONT)
         process.signal(SIGTERM)
-        let deadline = SystemClock.now() + .seconds(5)
-        while process.reap() == nil {
-            if SystemClock.now() > deadline { process.signal(SIGKILL) }
-            usleep(5000)
-        }
+        if process.wait(within: .seconds(5)) == nil { process.signal(SIGKILL) }
+        process.wait()
     }
 }

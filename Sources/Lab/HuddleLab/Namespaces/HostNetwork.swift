@@ -71,16 +71,14 @@ package func runScript(_ script: String, under prefix: [String]) throws(Failure)
     let child: ChildProcess
     do {
         defer { close(pipe.writing) }
-        child = try ChildProcess.start(
-            prefix + ["sh", "-ec", script],
-            program: "/usr/bin/env",
+        child = try ProcessLaunch(
+            ["/usr/bin/env"] + prefix + ["sh", "-ec", script],
             environment: ["PATH=\(environment("PATH") ?? "/usr/bin:/bin"):/usr/sbin:/sbin"],
-            output: .nothing,
             errors: .descriptor(pipe.writing)
-        )
+        ).start()
     }
     var errors: LineReader = LineReader(pipe.reading)
     let message: String? = errors.next().map { String(decoding: $0, as: UTF8.self) }
     while errors.next() != nil {}
-    return waitForChild(child.id)?.status == 0 ? nil : message ?? "no error message"
+    return child.wait().status == 0 ? nil : message ?? "no error message"
 }

@@ -1,11 +1,12 @@
 import Glibc
+import Huddle
 import HuddleConsole
-import Synchronization
+import MeshNet
 
 /// The process between the lab and a user's command; ``CommandTree`` is its other end.
 ///
-/// It adopts orphans, so it reaches every process of the command and learns how each one ends. It kills
-/// them all when its input closes, so none outlives a lab that was killed.
+/// It passes the lab's orders to a `Supervisor`, and reports how each process ends. It kills them all
+/// when its input closes, so none outlives a lab that was killed.
 enum CommandSupervisor {
     struct Request: Codable, Sendable {
         let command: [String]
@@ -22,45 +23,52 @@ enum CommandSupervisor {
     }
 
     /// Standard output and standard error belong to the command.
-    private static let reports: Int32 = 3
-    private static let isKilling: Atomic<Bool> = Atomic(false)
+    private static let reports: Int32 = ProcessLaunch.passedDescriptor
 
     static func run(_ request: Request, input: LineReader) throws(Failure) {
         // The command's words are the shell's arguments, so it never interprets them.
-        let main: ChildProcess = try ChildProcess.start(
-            ["-c", #"cd -- "$1" 2>/dev/null; shift; exec "$@""#, "huddle", request.workingFolder]
-                + request.command,
-            program: "/bin/sh",
+        let script: String = #"cd -- "$1" 2>/dev/null; shift; exec "$@""#
+        let launch: ProcessLaunch = ProcessLaunch(
+            ["/bin/sh", "-c", script, "huddle", request.workingFolder] + request.command,
             environment: wholeEnvironment(),
             output: .descriptor(1),
             errors: .descriptor(2)
         )
-        onThread { obey(input) }
-        while let child = waitForChild(-1) {
-            guard child.signal != SIGKILL || !isKilling.load(ordering: .acquiring) else { continue }
-            writeLine(
-                Report.exited(id: child.id, status: child.status, isMain: child.id == main.id),
-                to: reports
+        var supervisor: Supervisor = try Supervisor(launch) {
+            Failure("system", "cannot start \(launch.program): \(systemMessage($0.code))")
+        }
+        var orders: LineReader = input
+        while true {
+            while !supervisor.isEnding, orders.isReady {
+                obey(orders.next(Order.self), &supervisor)
+            }
+            while let child = supervisor.nextExit() {
+                guard child.signal != SIGKILL || !supervisor.hasKilled else { continue }
+                let isMain: Bool = child.id == supervisor.commandID
+                writeLine(
+                    Report.exited(id: child.id, status: child.status, isMain: isMain),
+                    to: reports
+                )
+            }
+            guard supervisor.hasProcesses else { break }
+            _ = waitReadable(
+                [supervisor.descriptor, supervisor.isEnding ? -1 : orders.descriptor],
+                within: supervisor.isEnding ? .milliseconds(10) : .seconds(60)
             )
         }
         writeLine(Report.finished, to: reports)
     }
 
-    private static func obey(_ orders: LineReader) {
-        var orders: LineReader = orders
-        let descendants: Descendants = Descendants()
-        while let order = orders.next(Order.self) {
-            // Frozen processes cannot fork a child that the next signal would miss.
-            if order != .resume { descendants.freeze() }
-            if order == .terminate { descendants.send(SIGTERM) }
-            if order != .pause { descendants.send(SIGCONT) }
-        }
-        // No process may see another one die, and fail because of that.
-        descendants.freeze()
-        isKilling.store(true, ordering: .releasing)
-        while true {
-            descendants.killFrozen()
-            usleep(2000)
+    /// `nil` is the end of the input.
+    private static func obey(_ order: Order?, _ supervisor: inout Supervisor) {
+        switch order {
+        case .pause?: supervisor.pause()
+        case .resume?: supervisor.resume()
+        case .terminate?:
+            // Paused processes cannot fork a child that the signal would miss.
+            supervisor.pause()
+            supervisor.terminate()
+        case nil: supervisor.kill(after: .zero)
         }
     }
 }

@@ -1,6 +1,7 @@
 import Glibc
 import Huddle
 import HuddleConsole
+import MeshNet
 
 /// A user's command with all its descendants, which a ``CommandSupervisor`` runs.
 struct CommandTree {
@@ -25,21 +26,20 @@ struct CommandTree {
         _ command: [String],
         in folder: String,
         environment: [String],
-        output: ChildProcess.Stream,
-        errors: ChildProcess.Stream
+        output: ProcessLaunch.Stream,
+        errors: ProcessLaunch.Stream
     ) throws(Failure) {
         let input: (reading: Int32, writing: Int32) = try makePipe()
         let replies: (reading: Int32, writing: Int32) = try makePipe()
         defer { for end in [input.reading, replies.writing] { close(end) } }
-        supervisor = try ChildProcess.start(
-            ["lab", "agent"],
-            program: AgentRequest.anonymousProgram,
+        supervisor = try ProcessLaunch(
+            [AgentRequest.anonymousProgram, "lab", "agent"],
             environment: environment,
             input: input.reading,
             output: output,
             errors: errors,
             passing: replies.writing
-        )
+        ).start()
         orders = input.writing
         reports = LineReader(replies.reading)
         writeLine(
@@ -83,7 +83,7 @@ struct CommandTree {
             case nil:
                 isOver = true
                 close(reports.descriptor)
-                _ = waitForChild(supervisor.id)
+                supervisor.wait()
                 kill()
             }
         }

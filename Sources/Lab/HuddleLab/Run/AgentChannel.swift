@@ -30,14 +30,13 @@ final class AgentChannel: AgentHandle {
         let orders: (reading: Int32, writing: Int32) = try makePipe()
         let reports: (reading: Int32, writing: Int32) = try makePipe()
         defer { for end in [orders.reading, reports.writing] { close(end) } }
-        child = try ChildProcess.start(
-            Array(command.dropFirst()),
-            program: command[0],
+        child = try ProcessLaunch(
+            command,
             environment: wholeEnvironment(),
             input: orders.reading,
             output: .descriptor(reports.writing),
             errors: .descriptor(reports.writing)
-        )
+        ).start()
         processID = child.id
         input = Mutex(orders.writing)
         onThread { [self] in

@@ -112,7 +112,7 @@ package enum AgentProcess {
         haltNode()
         programs.kill()
         // A program whose supervisor was killed is this process's child now.
-        Descendants.killAll()
+        Supervisor.killDescendants()
         _exit(0)
     }
 

@@ -26,24 +26,41 @@ int linux_end_with_parent(int parent);
 /// The value of PR_GET_DUMPABLE.
 int linux_is_dumpable(void);
 
-/// Starts the program at `path`, whose descriptor 3 is `connection`; its three streams are /dev/null, but that
-/// it writes to the connection if it `prints`.
+/// How to start a child.
+typedef struct {
+    /// Whether it keeps the caller's process group, descriptors and ignored signals, as a shell's child does.
+    bool is_attached;
+    /// Otherwise it leads a process group, or with this a session.
+    bool has_own_session;
+    /// Its only descriptors unless it is attached. -1 stands for /dev/null, and leaves descriptor 3 closed.
+    int input, output, errors, passing;
+    /// The signal that it gets when the calling *thread* ends (PR_SET_PDEATHSIG), or 0.
+    int death_signal;
+    /// -1, or a socket with which the caller becomes an attached child's supervisor.
+    ///
+    /// The caller then moves to a new session before the program runs. A second child stays in the group and serves
+    /// the socket: it answers each signal number with the same byte, plus 128 if it has got that signal since the
+    /// last such question.
+    int witness;
+} linux_launch;
+
+/// Starts a program from `PATH`, and returns its process ID once it runs.
 ///
-/// `arguments`, the program's name first, and `environment` are words that each end with a zero byte. It
-/// leads a process group of its own. It gets SIGTERM when the calling *thread* ends (PR_SET_PDEATHSIG).
-/// Answers its process id once the program runs, or why it does not.
-int linux_spawn(const char *path, const uint8_t *arguments, int64_t argument_bytes,
-                const uint8_t *environment, int64_t environment_bytes, int connection, bool prints);
-/// Starts a program from `PATH` as a shell does: in the caller's process group, with its open descriptors.
-///
-/// The words are as for `linux_spawn`. Signals that the caller ignores stay ignored.
-///
-/// With `witness`, the caller becomes the program's supervisor: it moves to a new session before the program runs,
-/// and the end of the calling *thread* kills the program. A second child stays in the group and serves that socket:
-/// it answers each signal number with the same byte, plus 128 if it has got that signal since the last such question.
-/// Pass -1 for an ordinary child.
-int linux_spawn_attached(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
-                         int64_t environment_bytes, int witness);
+/// `arguments`, the program's name first, and `environment` are words that each end with a zero byte.
+int linux_spawn(linux_launch how, const uint8_t *arguments, int64_t argument_bytes,
+                const uint8_t *environment, int64_t environment_bytes);
+
+/// A child that has ended.
+typedef struct {
+    /// Its process ID; 0 if none has ended yet, and -ECHILD if there is no such child.
+    int id;
+    bool was_killed;
+    /// The signal that killed it, or else its exit code.
+    int code;
+} linux_child;
+
+/// Looks for the end of a child, or with -1 of any child (waitid). Unless it `reaps`, the child stays a zombie.
+linux_child linux_wait_child(int process, bool blocks, bool reaps);
 /// Makes a fatal signal write a line with the time and the call stack to stderr before it takes its course.
 ///
 /// The calling thread also gets a signal stack, so that its stack overflow is reported too.
@@ -52,8 +69,6 @@ void linux_report_crashes(void);
 int linux_raise_file_limit(int wanted);
 /// PR_SET_CHILD_SUBREAPER: descendants whose parents end become this process's children.
 int linux_adopt_orphans(void);
-/// Takes the status of a child that has ended (waitpid): 1, and 0 while it runs.
-int linux_reap(int process, int *status);
 int linux_kill(int process, int signal);
 /// Bytes that this process has taken from its heap and not given back.
 uint64_t linux_heap_bytes(void);

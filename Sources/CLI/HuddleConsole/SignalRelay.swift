@@ -1,11 +1,10 @@
 import Glibc
-import HuddleConsole
 import Synchronization
 
 /// Writes the number of each signal that arrives to a socket.
-enum SignalRelay {
+package enum SignalRelay {
     /// Every signal that can be caught, except those that concern this process itself.
-    static let controlSignals: [Int32] = {
+    package static let controlSignals: [Int32] = {
         let own: [Int32] = [
             SIGKILL, SIGSTOP, SIGCHLD, SIGILL, SIGTRAP, SIGBUS, SIGFPE, SIGSEGV, SIGSYS,
         ]
@@ -21,9 +20,11 @@ enum SignalRelay {
     private static let interruptFlag: Atomic<Bool> = Atomic(false)
 
     /// Whether this process has received SIGINT.
-    static var wasInterrupted: Bool { interruptFlag.load(ordering: .sequentiallyConsistent) }
+    package static var wasInterrupted: Bool {
+        interruptFlag.load(ordering: .sequentiallyConsistent)
+    }
 
-    static func relay(_ signals: [Int32], to descriptor: Int32) {
+    package static func relay(_ signals: [Int32], to descriptor: Int32) {
         socket.store(descriptor, ordering: .sequentiallyConsistent)
         for number in signals where number != SIGTSTP || !Signals.isIgnored(number) {
             signal(number) { number in
