@@ -35,6 +35,8 @@ enum RoomProgram {
         case "propose":
             await session.arbiter.decide { .accept($0.payload) }
             return try await session.arbiter.propose([7]).payload
+        case "moves":
+            return await session.log.entries.count { $0.mover != nil }
         case "send":
             // The deadline is shorter than the time for which an absent participant keeps its place.
             try await session.send([1], deadline: .seconds(20))
