@@ -345,18 +345,9 @@ let package = Package(
                 "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
                 "HuddleMeasurement", "HuddleLab", "HuddleDaemon", "HuddleText",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
-                "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire", "NextLevelNode",
+                "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
             ],
             files: ["Browser", "FormatTwo", "FormatFive", "Hunts"]
-        ),
-        // A node of a later version, for the tests of upgrades.
-        .executableTarget(
-            name: "NextLevelNode",
-            dependencies: [
-                "HuddleControl", "HuddleDaemon", "HuddleSQLite", "Huddle", "MeshEngine",
-                "MeshSession", "MeshStore", "MeshWire",
-            ],
-            path: "Tests/NextLevelNode"
         ),
         // A SharePlay program as others write them, which the tests run as processes of their own.
         .executableTarget(

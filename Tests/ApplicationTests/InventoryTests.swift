@@ -112,31 +112,4 @@ struct InventoryTests {
             )
         }
     }
-
-    @Test(
-        "a lone node outgrows level 0, and a room that is held there says why it is full",
-        arguments: [nil, 0] as [UInt8?]
-    )
-    func levels(level: UInt8?) async throws {
-        let stage = try await Stage(1, level: level)
-        let failures = try await stage.run(0) { session in
-            var failures: [String] = []
-            for number in 0..<1025 {
-                do { try await session.values.set("k\(number)", to: []) } catch {
-                    failures.append("\(error)")
-                }
-            }
-            return failures
-        }
-        #expect(
-            failures.count == (level == nil ? 0 : 1)
-                && failures.allSatisfy {
-                    $0.contains("1024 keys, because the room is at feature level 0")
-                }
-        )
-        #expect(
-            try await stage.run(0) { await $0.values.usage.keyLimit }
-                == (level == nil ? 100_000 : 1024)
-        )
-    }
 }

@@ -28,12 +28,9 @@ struct LogAndArbiterTests {
         #expect(try await stage.run(1) { await $0.log.entries.map(\.payload) } == [[2]])
     }
 
-    @Test(
-        "a slow decision is made again after an append, and steady appends do not block it",
-        arguments: [0, 1] as [UInt8]
-    )
-    func slowDecision(level: UInt8) async throws {
-        let stage = try await Stage(2, level: level)
+    @Test("a slow decision is made again after an append, and steady appends do not block it")
+    func slowDecision() async throws {
+        let stage = try await Stage(2)
         let interruptions = Box(1)
         try await stage.run(0) { session in
             await session.arbiter.decide { @MainActor _ in
@@ -59,11 +56,10 @@ struct LogAndArbiterTests {
     /// The log keeps 16 of these entries.
     @Test(
         "a reader never keeps a lost entry without a gap or an end",
-        arguments: [(3, 5), (10, 20), (20, 20), (20, 0), (4, 20), (3, 30)],
-        [0, 1] as [UInt8]
+        arguments: [(3, 5), (10, 20), (20, 20), (20, 0), (4, 20), (3, 30)]
     )
-    func rollback(counts: (lost: Int, won: Int), level: UInt8) async throws {
-        let stage = try await Stage(3, level: level)
+    func rollback(counts: (lost: Int, won: Int)) async throws {
+        let stage = try await Stage(3)
         let entries = Box<[LogEntry]>([])
         let isWarned = Box(false)
         try await stage.start(2) { session in

@@ -9,12 +9,9 @@ struct SessionTests {
         var table: Int
     }
 
-    @Test(
-        "readers go on when both sides of a partition have started the session",
-        arguments: [0, 1] as [UInt8]
-    )
-    func startedTwice(level: UInt8) async throws {
-        let stage = try await Stage(3, level: level)
+    @Test("readers go on when both sides of a partition have started the session")
+    func startedTwice() async throws {
+        let stage = try await Stage(3)
         await stage.isolate(2)
         let loser = try await stage.run(2, in: "chat") { await $0.messages() }
         let winner = try await stage.run(0, in: "chat") { await $0.messages() }
@@ -37,12 +34,9 @@ struct SessionTests {
         #expect(try await stage.failure { try await work.value }?.kind == .lockLost)
     }
 
-    @Test(
-        "a banned participant loses its lock, and its place in the queue",
-        arguments: [0, 1] as [UInt8]
-    )
-    func bannedHolder(level: UInt8) async throws {
-        let stage = try await Stage(2, level: level)
+    @Test("a banned participant loses its lock, and its place in the queue")
+    func bannedHolder() async throws {
+        let stage = try await Stage(2)
         let held = try await stage.run(1) { try await $0.lock("work") }
         let waiting = try await stage.start(1) { try await $0.lock("work") }
         await stage.advance(1)

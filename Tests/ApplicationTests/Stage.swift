@@ -10,10 +10,9 @@ final class Stage {
     init(
         _ count: Int,
         _ policy: PartitionPolicy = .available,
-        isDurable: Bool = false,
-        level: UInt8? = nil
+        isDurable: Bool = false
     ) async throws {
-        simulation = Simulation(seed: 1, policy: policy, featureLevel: level)
+        simulation = Simulation(seed: 1, policy: policy)
         simulation.network.set(delay: .milliseconds(5))
         for index in 0..<count {
             try await add(isDurable: isDurable)

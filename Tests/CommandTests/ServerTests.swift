@@ -7,9 +7,6 @@ struct ServerTests {
     func role() throws {
         let room = try Household(["ada", "bob"], roomOptions: ["--server"])
         try room[1].eventually("huddle status --json | grep '\"isServer\":true'")
-        try room[1].eventually(
-            "[ $(huddle status --json | grep -o '\"featureLevel\":1' | wc -l) = 2 ]"
-        )
         try room[1].shell("huddle lock backup -- true")
         try room[0].shell("huddle down")
         let advice = "it waits for the server ada; start or reconnect that machine"

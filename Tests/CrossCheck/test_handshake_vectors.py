@@ -135,10 +135,10 @@ def handshake(mode):
     counter = 1 if mode == "member" else 0
 
     def datagram(kind, sender, receiver, body):
-        start = struct.pack("<BBBxII4x", kind, 17, MODES[mode], sender, receiver) + body
+        start = struct.pack("<BBBxII4x", kind, 18, MODES[mode], sender, receiver) + body
         return start + hashlib.blake2b(start, digest_size=16, key=values["mac1Key"]).digest()
 
-    noise = Noise(b"huddle/1" + bytes([17, MODES[mode]]) + NONCE + COOKIE + values["bind"])
+    noise = Noise(b"huddle/1" + bytes([18, MODES[mode]]) + NONCE + COOKIE + values["bind"])
     message = noise.ephemeral(i.E) + noise.encrypt(i.share + bytes(48))
     values["HS1"] = datagram(3, i.index, 0, NONCE + COOKIE + message)
 
@@ -166,9 +166,9 @@ def handshake(mode):
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_the_description_gives_the_recorded_datagrams(mode):
+def test_the_description_gives_the_implementations_datagrams(mode):
     values = handshake(mode)
-    lines = (ROOT / f"Tests/Recordings/1.0/handshake-{mode}.txt").read_text().splitlines()
+    lines = (ROOT / f"Tests/CrossCheck/handshake-{mode}.txt").read_text().splitlines()
     assert [f"{name} {values[name].hex()}" for name in ("HS1", "HS2", "HS3", "DATA")] == lines
 
 

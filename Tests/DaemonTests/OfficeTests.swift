@@ -281,18 +281,4 @@ struct OfficeTests {
             #expect(await cluster.machines[1].node?.room == nil)
         }
     }
-
-    @Test("a stored session with the 33 places of version 1.0 gets 64")
-    func capacity() async throws {
-        try await Cluster.office(of: 2) { cluster in
-            try await cluster.ask(cluster.program(on: 0), "values.set", ["key": "k", "value": "v"])
-            let shared = try #require(await cluster.machines[0].node?.room?.shared)
-            #expect(await shared.options?.capacity == 64)
-            try await shared.setCapacity(33)
-            #expect(await shared.options?.capacity == 33)
-            try await cluster.stop(1)
-            try await cluster.start(1)
-            #expect(await shared.options?.capacity == 64)
-        }
-    }
 }

@@ -123,7 +123,7 @@ struct ReservationTests {
         let members = [member(1), member(2, isServer: false)]
         let valid = view(members, Reservations(absentServers: votes(3)))
         #expect(try decoded(valid) == valid)
-        #expect(valid.voters == votes(1) && valid.level == .one && view(members).level == .base)
+        #expect(valid.voters == votes(1))
         let outnumbered = view(members, Reservations(absentServers: votes(3, 4)))
         #expect(throws: WireError.self) { try decoded(outnumbered) }
         let serverless = view([members[1]], Reservations(absentServers: []))

@@ -5,17 +5,14 @@ import Testing
 
 @Suite("Handshakes and beacons of a later version")
 struct LaterVersionTests {
-    @Test("both feature levels reach the peer, and change the traffic keys")
-    func levels() throws {
+    @Test("unknown capabilities reach the peer, and change the traffic keys")
+    func capabilities() throws {
         var later = KnownRun.initiator
-        later.capabilities = later.capabilities.with(
-            supported: FeatureLevel(number: 3),
-            room: FeatureLevel(number: 2)
-        )
+        later.capabilities.insert(Capabilities(rawValue: 1 << 20))
         var plain = try Run(keys: .member(knownRoom))
         var run = try Run(keys: .member(knownRoom), initiator: later)
         let (seen, suite) = (run.peer.capabilities, run.responder.suite)
-        #expect([seen.supportedLevel.number, seen.roomLevel.number] == [3, 2])
+        #expect(seen == later.capabilities)
         #expect(suite == .aes256GCM)
         var (first, second): ([UInt8], [UInt8]) = ([], [])
         let content = fill(0, 16)

@@ -12,8 +12,8 @@ struct ContentInventoryTests {
     private let content = ContentID(Array(repeating: 7, count: 32)) ?? .zero
 
     /// A room of two in which node 1 knows that node 0 holds the content.
-    private func room(features: FeatureSet) throws -> EngineWorld {
-        let world = try EngineWorld.room(2, features: features)
+    private func room() throws -> EngineWorld {
+        let world = try EngineWorld.room(2)
         let session = try world.startSession(on: 0, joining: [0, 1])
         let shape = try #require(ContentShape(size: 10))
         let tree = try #require(ContentTree(shape: shape, leaves: [.zero]) { _, _ in .zero })
@@ -42,18 +42,10 @@ struct ContentInventoryTests {
 
     @Test("the node that dials still knows the holder")
     func dialerKeepsHolders() throws {
-        let world = try room(features: .current)
+        let world = try room()
         let received = world.nodes[1].engine.attachments.receivedBytes
         dialAgain(in: world)
         #expect(world.nodes[1].engine.attachments.holderCount(of: content) == 1)
         #expect(world.nodes[1].engine.attachments.receivedBytes == received)
-    }
-
-    @Test("a dialer of version 1.0, which forgets the holder, is told again")
-    func releasedDialerIsToldAgain() throws {
-        let world = try room(features: FeatureSet(level: .base, renumbering: nil))
-        let received = world.nodes[1].engine.attachments.receivedBytes
-        dialAgain(in: world)
-        #expect(world.nodes[1].engine.attachments.receivedBytes > received)
     }
 }

@@ -53,17 +53,16 @@ final class EngineWorld {
         seed: UInt64 = 1,
         delay: Duration = .milliseconds(1),
         person: Identity? = nil,
-        isDurable: Bool = false,
-        features: FeatureSet = .current
+        isDurable: Bool = false
     ) {
         self.person = person
         self.isDurable = isDurable
         network = VirtualNetwork(seed: seed, start: .zero + .seconds(1), isOrdered: true)
         network.latency = delay
-        for number in 0..<count { addNode(number, seed: seed, features: features) }
+        for number in 0..<count { addNode(number, seed: seed) }
     }
 
-    func addNode(_ number: Int, seed: UInt64, features: FeatureSet = .current) {
+    func addNode(_ number: Int, seed: UInt64) {
         var secrets = SeededSecrets(seed: seed &* 1000 &+ UInt64(number))
         let identity = Identity(from: &secrets)
         let address: SocketAddress = SocketAddress(node: nodes.count)
@@ -74,7 +73,6 @@ final class EngineWorld {
             dataPort: address.port
         )
         configuration.person = person
-        configuration.features = features
         if isDurable { configuration.kind = .durable(store: 0) }
         configuration.unixOrigin = 1_700_000_000
         let engine = Engine(
@@ -85,21 +83,6 @@ final class EngineWorld {
         )
         nodes.append(Node(engine: engine, address: address))
         drive(nodes.count - 1)
-    }
-
-    /// Kills a node's process, and starts another with its identity that is in no room.
-    func restart(_ index: Int, features: FeatureSet, seed: UInt64 = 1) {
-        var keys = SeededSecrets(seed: seed &* 1000 &+ UInt64(index))
-        var secrets = SeededSecrets(seed: UInt64(sent.count) << 8 | UInt64(index))
-        var configuration = nodes[index].engine.configuration
-        (configuration.incarnation, configuration.features) = (secrets.word(), features)
-        let engine = Engine(
-            configuration: configuration,
-            identity: Identity(from: &keys),
-            secrets: secrets,
-            now: now
-        )
-        nodes[index] = Node(engine: engine, address: nodes[index].address)
     }
 
     /// Steps 4 and 5 of the loop.
@@ -189,14 +172,12 @@ extension EngineWorld {
     static func room(
         _ count: Int,
         person: Identity? = nil,
-        isDurable: Bool = false,
-        features: FeatureSet = .current
+        isDurable: Bool = false
     ) throws -> EngineWorld {
         let world = EngineWorld(
             nodes: count,
             person: person,
-            isDurable: isDurable,
-            features: features
+            isDurable: isDurable
         )
         world.command(0, .createRoom(1, name: "den"))
         #expect(world.run { world.joined(0, 1) })

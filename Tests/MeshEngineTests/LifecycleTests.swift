@@ -53,7 +53,7 @@ struct RoomLifecycleTests {
                 .granted(isStored: random.happens(0.5)), .listed(by: peer, record),
                 .listedAsTemporary(record), .connected(peer), .usable, .stalled,
                 .timeout(progressAt: random.happens(0.5) ? now : .zero), .failed(.notFound),
-                .outdated(needs: .one), .ended(.evicted, isUnconfirmed: false),
+                .ended(.evicted, isUnconfirmed: false),
             ]
             let isLeaving = random.happens(0.1)
             if isLeaving || lifecycle.isOutside { asked.append(request) }
@@ -113,7 +113,6 @@ struct StoredRoomTests {
         var record = granted()
         let removal = try #require(record.roster).removal(of: keys[2].nodeID, by: keys[1].nodeID)
         record.roster?.merge(removal)
-        record.level = .one
         var secrets = SeededSecrets(seed: 2)
         let member = StoredRoom(member: record)
         let out = hasLeft ? member.afterLeaving(overwritingWith: &secrets) : member.afterRemoval()
@@ -122,7 +121,7 @@ struct StoredRoomTests {
         #expect((out.record.secret.generation != record.secret.generation) == hasLeft)
 
         let resumed = try out.record(mergedWith: granted())
-        #expect(resumed.roster?.revoked == [keys[2].nodeID] && resumed.level == .one)
+        #expect(resumed.roster?.revoked == [keys[2].nodeID])
         #expect(resumed.policy == (hasLeft ? nil : .majority))
     }
 

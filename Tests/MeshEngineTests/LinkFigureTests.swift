@@ -9,8 +9,7 @@ import Testing
 struct LinkFigureTests {
     @Test("round-trip time and loss follow every watched link within 10 s, up and down")
     func followLink() throws {
-        // The bounds hold for this sequence of losses, which the packets that raise the level would change.
-        let world = try EngineWorld.room(4, features: FeatureSet(level: .base, renumbering: nil))
+        let world = try EngineWorld.room(4)
         for node in 0..<4 { world.command(node, .linksInspected) }
         func links(after conditions: String) throws -> [TransportStatistics] {
             world.network.faults.setAll(try LinkConditions(parsing: conditions))

@@ -5,6 +5,8 @@ import MeshWire
 /// A room on the bench: a state, a log that grows, processes by letter.
 struct Bench {
     var room = RoomState(digest: Bench.digest)
+    /// The rules that the next views name.
+    var rules: RulesVersion
     /// What happened, to be applied again by another replica.
     private(set) var history: [Entry] = []
     private var observer = RoomObserver(seen: RoomState(digest: Bench.digest))
@@ -43,16 +45,18 @@ struct Bench {
     }
 
     /// A room with A, B and C, led by A, and no session.
-    init() {
+    init(rules: RulesVersion = .current) {
+        self.rules = rules
         install([Self.a, Self.b, Self.c])
         _ = events()
     }
 
     /// A room with A, B and C in one session, which A leads.
     static func joined(
-        _ blueprint: SessionBlueprint = SessionBlueprint(activity: .chess)
+        _ blueprint: SessionBlueprint = SessionBlueprint(activity: .chess),
+        rules: RulesVersion = .current
     ) -> Bench {
-        var bench = Bench()
+        var bench = Bench(rules: rules)
         bench.apply(.startSession(blueprint), by: a)
         for process in [a, b, c] { bench.apply(.join(nonce: 0), by: process) }
         _ = bench.events()
@@ -63,7 +67,13 @@ struct Bench {
     {
         let position = next()
         history.append(.view(members, leader: leader, departed: departed, position))
-        room.install(members: members, leader: leader.tag, departed: departed, at: position)
+        room.install(
+            members: members,
+            leader: leader.tag,
+            departed: departed,
+            rules: rules,
+            at: position
+        )
     }
 
     @discardableResult

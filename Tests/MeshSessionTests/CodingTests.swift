@@ -59,7 +59,6 @@ import Testing
             .putEphemeral(key: "k", expected: .version(position), value: [1]),
             .removeEphemeral(owner: participant, key: "k"), .requestLock(name: "k", number: .max),
             .releaseLock(number: 7), .expireLocks(absentSince: position),
-            .raiseLevel(FeatureLevel(number: 1), view: position.epoch),
             .acceptMove(
                 LogDraft(number: 1, payload: [2]),
                 DecisionBasis(.start, allowsAppends: false)
@@ -113,7 +112,7 @@ import Testing
     static let results: [CommandResult] = [
         .done, .joined(participant, number: 9), .stored(version: position),
         .counted(-5, version: position), .refused(.malformed), .refused(.invalid),
-        .refused(.upgradeNeeded(type: 0x38)), .refused(.tooLarge(limit: 16_384)),
+        .refused(.tooLarge(limit: 16_384)),
         .refused(.full(.state, limit: 8_000_000)), .refused(.notMember),
         .refused(.noSuchSession), .refused(.sessionExists), .refused(.notJoined),
         .refused(.alreadyJoined(participant)), .refused(.locked), .refused(.banned),

@@ -177,13 +177,6 @@ import Testing
             .refused(.notLeader),
             .accepted
         ),
-        row(
-            .raiseLevel(.base, view: Bench().last.epoch),
-            noSession: .refused(.notLeader),
-            .refused(.notLeader),
-            .refused(.notLeader),
-            .accepted
-        ),
         row(.playback(PlaybackTests.film), .refused(.notJoined), .accepted, .accepted),
         row(
             .acknowledgeConflict(.value, key: "k"),
@@ -214,8 +207,6 @@ import Testing
     func table(row: Row) throws {
         for phase in Phase.allCases {
             var bench = Bench()
-            let level = FeatureLevel(ofCommandType: row.command.type.rawValue)
-            if level > .base { bench.apply(.raiseLevel(level, view: bench.last.epoch)) }
             var origin = Bench.b
             if phase != .noSession {
                 bench.apply(.startSession(SessionBlueprint(activity: .chess)), by: Bench.a)

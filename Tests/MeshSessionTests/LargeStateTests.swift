@@ -4,14 +4,13 @@ import Testing
 @testable import MeshConsensus
 @testable import MeshSession
 
-@Suite("The state of a room at feature level 1")
+@Suite("A room with a large state")
 struct LargeStateTests {
-    private func raised(_ limits: RetentionLimits = .standard) throws -> Bench {
+    private func joined(_ limits: RetentionLimits = .standard) throws -> Bench {
         var bench = Bench.joined()
         let snapshot = bench.room.snapshot()
         bench.room = RoomState(retention: limits, digest: Bench.digest)
         try bench.room.restore(from: snapshot.raw)
-        #expect(bench.apply(.raiseLevel(.one, view: bench.last.epoch)) == .done)
         _ = bench.events()
         return bench
     }
@@ -54,7 +53,7 @@ struct LargeStateTests {
 
     @Test("a session holds 100,000 keys, and 1,024 ephemeral ones beside them")
     func keyLimit() throws {
-        var bench = try raised()
+        var bench = try joined()
         let full = CommandResult.refused(.full(.keys, limit: 100_000))
         #expect(load(edits(0..<100_001), into: &bench) == full && bench.current?.values.count == 0)
         #expect(load(edits(0..<100_000), into: &bench).isAccepted)
@@ -73,7 +72,7 @@ struct LargeStateTests {
 
     @Test("a session holds 32 MiB, and a room 64 MiB")
     func byteLimits() throws {
-        var bench = try raised()
+        var bench = try joined()
         // With its key and the overhead, each costs 16 KiB.
         let values = edits(0..<2048, bytes: (16 << 10) - 56)
         #expect(
@@ -105,7 +104,7 @@ struct LargeStateTests {
         arguments: [false, true]
     )
     func concurrentWrites(isReplacing: Bool) throws {
-        var bench = try raised()
+        var bench = try joined()
         load(edits(0..<300), into: &bench)
         bench.apply(.importValues(2, .begin(isReplacing: isReplacing)))
         bench.apply(.importValues(2, .part(0, edits(200..<400, fill: 2))))
@@ -130,7 +129,7 @@ struct LargeStateTests {
 
     @Test("an import that has lost a part, its place or its owner writes nothing")
     func interrupted() throws {
-        var bench = try raised()
+        var bench = try joined()
         bench.apply(.importValues(1, .begin(isReplacing: true)))
         #expect(bench.apply(.importValues(1, .part(1, edits(0..<9)))) == .refused(.stale))
         #expect(bench.apply(.importValues(1, .commit(parts: 1))) == .refused(.stale))
@@ -214,7 +213,7 @@ struct LargeStateTests {
                     bench.apply(commands[Int(random.next() % 7) % 4], session: session, by: origin)
                 }
             }
-            var base = try raised(limits)
+            var base = try joined(limits)
             work(&base, by: Bench.b)
             var winner = base
             var loser = base
@@ -241,7 +240,7 @@ struct LargeStateTests {
 
     @Test("of 100,000 values that lose or do not fit, each is listed or counted")
     func everyLossIsCounted() throws {
-        let base = try raised()
+        let base = try joined()
         var winner = base
         var loser = base
         load(edits(0..<70_000), into: &winner)
@@ -258,7 +257,7 @@ struct LargeStateTests {
 
     @Test("what the loser deletes in a full session makes room for what it adds")
     func fullMerge() throws {
-        var base = try raised()
+        var base = try joined()
         load(edits(1000..<101_000), into: &base)
         var loser = base
         loser.apply(

@@ -9,7 +9,6 @@ import Testing
 struct LogMachineTests {
     private func opened() -> Bench {
         var bench = Bench.joined()
-        bench.apply(.raiseLevel(.one, view: bench.last.epoch))
         #expect(save(in: &bench) == .done)
         return bench
     }
@@ -31,15 +30,6 @@ struct LogMachineTests {
         winner.room.plan(
             LosingBranch(base: nil, state: loser.room, members: [Bench.c], buried: [], commands: [])
         ).patch
-    }
-
-    @Test("level 0 refuses it, and keeps its bytes")
-    func levelZero() {
-        var bench = Bench.joined()
-        let before = bench.room.snapshot()
-        #expect(save(in: &bench) == .refused(.upgradeNeeded(type: 0x105)))
-        #expect(bench.apply(.declineHosting) == .refused(.upgradeNeeded(type: 0x103)))
-        #expect(bench.room.snapshot() == before)
     }
 
     @Test("a released version's snapshot and merge patch with a state machine are read whole")

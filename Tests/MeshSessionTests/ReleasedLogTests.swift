@@ -5,7 +5,7 @@ import Testing
 @testable import MeshConsensus
 
 /// The expected digest comes from running this file in a checkout of 1.0.0, and must never change.
-@Suite("The log at level 0")
+@Suite("A log that 1.0 has stored")
 struct ReleasedLogTests {
     private static let members = [Bench.a, Bench.b, Bench.c]
 
@@ -16,7 +16,7 @@ struct ReleasedLogTests {
     @Test("appends, decisions, departures and merges give the same bytes as in 1.0")
     mutating func sameEffects() {
         for round in 0..<40 {
-            var winner = Bench.joined()
+            var winner = Bench.joined(rules: .initial)
             run(round == 0 ? 2500 : draw(60), in: &winner, hasLargeEntries: round % 8 == 1)
             let base = winner.room
             var loser = winner

@@ -105,7 +105,7 @@ import Testing
         #expect(bench.events().isEmpty)
     }
 
-    @Test("an unknown command stops the machine and ends its sessions") func unknown() throws {
+    @Test("an unknown command is refused and changes nothing") func unknown() {
         var bench = Bench.joined()
         let record = Command(
             type: 0x39,
@@ -114,18 +114,9 @@ import Testing
             session: Bench.session,
             payload: []
         )
-        let result = bench.apply(record)
-        #expect(result == .refused(.upgradeNeeded(type: 0x39)))
-        #expect(
-            bench.events() == [
-                .sessionEnded(Bench.session, .upgradeNeeded), .upgradeNeeded(type: 0x39),
-            ]
-        )
-        let next = bench.apply(.setProfile(name: "late"))
-        #expect(next == .refused(.upgradeNeeded(type: 0x39)))
-        var copy = RoomState(digest: Bench.digest)
-        try copy.restore(from: bench.room.snapshot().raw)
-        #expect(copy.upgradeNeeded == 0x39)
+        let before = bench.room.snapshot()
+        #expect(bench.apply(record) == .refused(.malformed))
+        #expect(bench.events().isEmpty && bench.room.snapshot() == before)
     }
 
     @Test("hostile snapshots are refused without a trap or a change") func hostile() throws {
@@ -349,7 +340,6 @@ struct Follower: Equatable {
             case .attachmentAdded(let id, let record): sessions[id]?.journal.append(record)
             case .attachmentRemoved(let id, let attachment):
                 sessions[id]?.journal.removeAll { $0.entry.id == attachment }
-            case .upgradeNeeded: Issue.record("not expected here: \(event)")
             }
         }
     }

@@ -47,7 +47,7 @@ import Testing
         let rare: [Swarm.Class] = [.longLinks, .slowLinks]
         let ofHosts: [Swarm.Class] = [
             .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp, .hungDisk,
-            .rollback, .returns, .upgrades, .servers, .oldVersion,
+            .rollback, .returns, .servers,
         ]
         let uneven: [Swarm.Class] = [.orderedJitter, .slots]
         let ofTime: [Swarm.Class] = [.limits, .absence]
@@ -56,6 +56,9 @@ import Testing
             #expect((35...120).contains(share), "\(kind): \(share)")
         }
         #expect((30...70).contains(swarms.count { $0.classes.contains(.icmp) }))
+        for kind: Swarm.Class in [.disks, .powerCut, .servers] {
+            #expect((35...120).contains(swarms.count { $0.classes.contains(kind) }), "\(kind)")
+        }
         let small = (1...200).map { Swarm(seed: $0, nodes: nil, start: Self.start, duration: nil) }
         for kind in rare { #expect((5...30).contains(small.count { $0.classes.contains(kind) })) }
         for kind in uneven {

@@ -19,7 +19,7 @@ TIMEOUT = 120
 
 @pytest.fixture
 def mesh():
-    with Cluster() as cluster:
+    with Cluster(HUDDLE) as cluster:
         yield cluster
 
 

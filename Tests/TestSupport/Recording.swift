@@ -1,7 +1,7 @@
 package import Foundation
 import MeshWire
 
-/// What released versions have sent or stored, from `Tests/Recordings/VERSION`; it is never edited.
+/// What released versions have stored, from `Tests/Recordings/VERSION`; it is never edited.
 package enum Recording {
     package typealias Item = (name: String, bytes: [UInt8])
 

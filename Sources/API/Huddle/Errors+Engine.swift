@@ -12,8 +12,7 @@ extension HuddleError {
     package init(_ failure: AdmissionFailure) {
         let error = JoinError(failure)
         self.init(
-            error == .busy
-                ? .alreadyInRoom : error.requiredVersion == nil ? .system : .upgradeNeeded,
+            error == .busy ? .alreadyInRoom : .system,
             error.description,
             hint: error.hint,
             commandHint: error.commandHint
@@ -88,7 +87,6 @@ extension HuddleError {
         switch refusal {
         case .malformed: (.refused, "the room rejected the request as malformed")
         case .invalid: (.refused, "a field is empty or out of range")
-        case .upgradeNeeded: (.refused, "this version is too old for the room; upgrade Huddle")
         case .tooLarge(let limit): (.tooLarge, "too long: the limit is \(limit) bytes")
         case .full(let resource, let limit):
             (.refused, "the room has reached its limit for \(resource): the limit is \(limit)")
@@ -129,8 +127,6 @@ extension JoinError {
         case .ownInvite, .duplicateIdentity: self = .ownInvite
         case .notAdmitted: self = .notAdmitted
         case .evicted: self = .evicted
-        case .outdated(let level):
-            self = .incompatible(theirs: Int(level.number) << 8 | Int(MessageType.version))
         }
     }
 }

@@ -107,9 +107,7 @@ public enum JoinError: Error, Hashable, Sendable {
     case notFound
     /// Somebody answered and did not confirm: the code is wrong, used or expired.
     case unconfirmed
-    /// The other side speaks another protocol version, or its room needs a later version of Huddle.
-    ///
-    /// The low byte of `theirs` is the protocol version; see also ``requiredVersion``.
+    /// The other side runs a version of Huddle with this protocol version, which differs from this node's.
     case incompatible(theirs: Int)
     /// The room has all the members it can have.
     case roomFull
@@ -130,12 +128,6 @@ public enum JoinError: Error, Hashable, Sendable {
 }
 
 extension JoinError: CustomStringConvertible {
-    /// The version of Huddle that the room needs, such as "1.2", if this one is too old for it.
-    public var requiredVersion: String? {
-        guard case .incompatible(let theirs) = self, theirs > 0xff else { return nil }
-        return FeatureLevel(number: UInt8(clamping: theirs >> 8)).version
-    }
-
     /// One sentence that a user can act on, with no stop.
     public var description: String {
         switch self {
@@ -145,8 +137,7 @@ extension JoinError: CustomStringConvertible {
         case .unconfirmed:
             "the code was not accepted: it is wrong, already used or expired, or the answer was lost"
         case .incompatible(let theirs):
-            requiredVersion.map { "the room needs Huddle \($0) or later" }
-                ?? "the peer uses protocol version \(theirs); this node uses version \(MessageType.version)"
+            "the peer \(ProtocolMismatch(theirs: theirs).description)"
         case .roomFull: "the room is full: the limit is \(Limits.members) members"
         case .unreachable(let address): "no response from \(address)"
         case .identityChanged(let name): "the identity key of '\(name)' has changed"
@@ -171,11 +162,7 @@ extension JoinError: CustomStringConvertible {
             "check that the invitation is still open; if multicast is blocked, use the link. "
                 + Self.firewallHint
         case .unconfirmed: "check the code and try again, or ask a member for a new invitation"
-        case .incompatible(let theirs)
-        where (1...Int(FeatureLevel.current.number)).contains(theirs >> 8):
-            "start this node without a limit on its feature level; a room's level never falls"
-        case .incompatible where requiredVersion != nil: "upgrade Huddle on this machine"
-        case .incompatible: "upgrade the older Huddle; any two 1.x versions work together"
+        case .incompatible(let theirs): ProtocolMismatch(theirs: theirs).remedy
         case .roomFull: "a member must leave first"
         case .unreachable:
             "check the address, and that the invitation is still open. " + Self.firewallHint
@@ -346,23 +333,18 @@ extension ValueError: CustomStringConvertible {
         case .conflict(nil): "no such value"
         case .tooLarge(let limit): "too long: the limit is \(limit) bytes"
         case .full(let limit):
-            "the value store is full: the limit is \(limit)"
-                + Self.explanation(ofLimit: limit)
+            "the value store is full: the limit is \(limit)" + Self.unit(ofLimit: limit)
         case .wrongKind: "the key holds a value of a different type"
         case .failed(let error): error.description
         }
     }
 
-    private static func explanation(ofLimit limit: Int) -> String {
-        let reason: String =
-            ", because the room is at feature level 0; it holds more once all members run Huddle 1.1 "
-            + "and are online together"
-        for (level, suffix) in [(FeatureLevel.base, reason), (.one, "")] {
-            let limits: StateLimits = StateLimits(level)
-            if limit == limits.keys { return " keys" + suffix }
-            if limit == limits.sessionBytes { return " bytes" + suffix }
-            if limit == limits.roomBytes { return " bytes for the whole room" + suffix }
+    private static func unit(ofLimit limit: Int) -> String {
+        switch limit {
+        case StateLimits.standard.keys: " keys"
+        case StateLimits.standard.sessionBytes: " bytes"
+        case StateLimits.standard.roomBytes: " bytes for the whole room"
+        default: ""
         }
-        return ""
     }
 }

@@ -18,8 +18,6 @@ public enum GroupSessionError: Error, Hashable, Sendable {
     case expired
     /// Another node uses this node's identity.
     case duplicateIdentity
-    /// This version is too old for what the room does.
-    case upgradeNeeded
     /// Somebody removed this node's participant, with a word about why if there was one.
     case removed(by: Participant?, note: String?)
     /// Too much waited for this node's participant.
@@ -63,7 +61,6 @@ extension GroupSessionError: CustomStringConvertible {
         case .expired: "the session expired because no participant joined in time"
         case .duplicateIdentity:
             "another node is using this node's identity; each node needs its own key"
-        case .upgradeNeeded: "this version is too old for the room; upgrade Huddle"
         case .removed(let who, let note):
             "\(who?.description ?? "a participant") removed this node from the session"
                 + (note.map { ": \($0)" } ?? "")
@@ -121,7 +118,6 @@ extension GroupSessionError {
             case .everyoneLeft: .everyoneLeft
             case .initiatorLeft: .initiatorLeft
             case .expired: .expired
-            case .upgradeNeeded: .upgradeNeeded
             case .endedElsewhere, .unobserved: .ended(by: nil)
             }
     }
@@ -132,7 +128,6 @@ extension GroupSessionError {
             case .duplicateIdentity: .duplicateIdentity
             case .removed, .evicted: .removed(by: nil, note: nil)
             case .leaving, .full: .roomLeft
-            case .outdated: .upgradeNeeded
             }
     }
 
@@ -143,7 +138,6 @@ extension GroupSessionError {
         case .locked?: self = .joinRefused(.locked)
         case .banned?: self = .joinRefused(.banned)
         case .noSuchSession?: self = .joinRefused(.unknownSession)
-        case .upgradeNeeded?: self = .upgradeNeeded
         case .notMember?: self = .roomLeft
         default:
             switch error.kind {

@@ -200,18 +200,15 @@ extension Node {
             }
             // Another's place may be the one that this node was refused.
             if id == .shared { joinSharedSession() }
-        case .participantJoined(let id, _), .leadChanged(let id, _, _, _):
-            registry[id].apply(event, on: self)
-            widenIfStanding(id)
-        case .participantAway(let id, _),
+        case .participantJoined(let id, _), .leadChanged(let id, _, _, _),
+            .participantAway(let id, _),
             .participantBack(let id, _), .participantReturned(let id, _),
             .valueChanged(let id, _, _, _), .valuesReplaced(let id, _, _), .logAppended(let id, _),
             .logRolledBack(let id, _),
             .attachmentAdded(let id, _), .attachmentRemoved(let id, _), .activityChanged(let id, _),
             .optionsChanged(let id, _), .logReplaced(let id):
             registry[id].apply(event, on: self)
-        case .moveRefused, .stateRequested, .leadModeChanged, .playbackChanged, .upgradeNeeded,
-            .sessionChanged:
+        case .moveRefused, .stateRequested, .leadModeChanged, .playbackChanged, .sessionChanged:
             break
         }
     }

@@ -126,21 +126,6 @@ extension Node {
         return participant
     }
 
-    /// Gives every member a place in a standing session that version 1.0 has started with 33.
-    ///
-    /// Only the session's lead may do that. A program may have chosen the number for its own
-    /// session, so only a daemon changes those.
-    func widenIfStanding(_ id: SessionID) {
-        guard id == .shared || configuration.servesClients,
-            let session = driver.engine.room?.session(id), session.options == SessionOptions(),
-            let own = session.participant(of: driver.engine.process), own.id == session.steward
-        else { return }
-        let name: String = String(session.activity.identifier.trimmingPrefix("huddle."))
-        guard id == SessionID(standing: name) else { return }
-        let options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members))
-        handle(.submit(takeRequest(), .setOptions(options), session: id, level: .majority))
-    }
-
     func leaveSession(_ key: SessionKey) async throws(HuddleError) {
         do {
             _ = try await submit(.leave, session: key, cancellation: .ignored)

@@ -18,18 +18,6 @@ extension Node {
         return status
     }
 
-    var features: FeatureSet { driver.engine.configuration.features }
-
-    package var supportedLevel: FeatureLevel { features.level }
-
-    package var levelStatus: LevelStatus? { driver.engine.levelStatus }
-
-    /// Whether the room has a feature level, or no member in reach lacks it.
-    package func mayUse(_ level: FeatureLevel) -> Bool {
-        driver.engine.room?.level ?? .base >= level
-            || levelStatus?.members.allSatisfy { $0.supported ?? level >= level } != false
-    }
-
     /// Whether the node is in no room because a member removed it.
     package var isEvicted: Bool { lifeCycle.phase == .left(.evicted) }
 
@@ -41,11 +29,6 @@ extension Node {
     /// Why the node's last room ended for it, until it looks for another one.
     package var roomExit: RoomExit? {
         if case .left(let exit) = lifeCycle.phase { exit } else { nil }
-    }
-
-    /// The feature level that keeps this node out of the room that it was in, or tried to enter, last.
-    package var requiredLevel: FeatureLevel? {
-        if case .outdated(let level)? = roomExit { level } else { stay.lackedLevel }
     }
 
     /// Whether a member is there.

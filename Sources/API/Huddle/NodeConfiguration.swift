@@ -54,10 +54,6 @@ public struct NodeConfiguration: Sendable {
     /// It is called for one event at a time, not on the node's thread. If it falls 4,096 events
     /// behind, it loses the oldest.
     public var logHandler: (@Sendable (LogEvent) -> Void)?
-    /// The highest feature level that this node lets its room reach; `nil`, the default, is this version's own.
-    ///
-    /// Level 0 keeps the room open to Huddle 1.0. The node cannot enter a room that already has a higher level.
-    public var featureLevel: UInt8?
     /// Whether the node is one of its room's servers; it counts only if the node stores the room in SQLite.
     ///
     /// If a room has servers, only they vote and lead its primary side. See <doc:ServersAndLaptops>.
@@ -95,10 +91,6 @@ public struct NodeConfiguration: Sendable {
     package var displayName: String { SafeText.clean(name, toBytes: Profile.nameBytes) }
 
     func apply(to engine: inout EngineConfiguration) {
-        if let featureLevel {
-            let level: FeatureLevel = min(FeatureLevel(number: featureLevel), .current)
-            engine.features = FeatureSet(level: level, renumbering: nil)
-        }
         engine.declinesHosting = servesClients
         engine.isServer = isServer
         adapt(&engine)

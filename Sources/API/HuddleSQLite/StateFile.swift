@@ -6,7 +6,7 @@ import MeshStore
 /// Keeps a room's `StoredState` in tables of blobs; each write is one synced WAL transaction.
 ///
 /// The second row of the `header` table counts the writes, as the file's `WriteMark` does. The table
-/// `page` is added for the first page. Only rooms of feature level 1 have one, and 1.0 does not open those.
+/// `page` is added for the first page.
 final class StateFile {
     /// The `user_version` of the files that this version writes.
     private static let format: Int = 1

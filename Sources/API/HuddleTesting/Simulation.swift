@@ -44,7 +44,6 @@ public final class Simulation: Sendable {
 
     private let core: SimulationCore
     private let policy: PartitionPolicy
-    private let featureLevel: UInt8?
     private let state = Mutex(State())
 
     /// Seconds since 1970 at the simulation's beginning; any recent time would do.
@@ -63,19 +62,8 @@ public final class Simulation: Sendable {
         self.init(seed: seed, isOrdered: false, policy: policy)
     }
 
-    /// A simulation whose room stays at a feature level; 0 is that of a room with a member of Huddle 1.0.
-    public convenience init(seed: UInt64, policy: PartitionPolicy, featureLevel: UInt8?) {
-        self.init(seed: seed, isOrdered: false, policy: policy, featureLevel: featureLevel)
-    }
-
     /// If `isOrdered`, simultaneous events keep their order, so that a burst arrives as it was sent.
-    package init(
-        seed: UInt64,
-        isOrdered: Bool,
-        policy: PartitionPolicy = .available,
-        featureLevel: UInt8? = nil
-    ) {
-        self.featureLevel = featureLevel
+    package init(seed: UInt64, isOrdered: Bool, policy: PartitionPolicy = .available) {
         self.seed = seed
         self.policy = policy
         core = SimulationCore(seed: seed, isOrdered: isOrdered)
@@ -165,8 +153,7 @@ public final class Simulation: Sendable {
         var places = Places(below: "")
         // Attachments are in memory: a simulation touches no disk.
         places.cache = ""
-        var configuration = NodeConfiguration(name: name, places: places)
-        configuration.featureLevel = featureLevel
+        let configuration = NodeConfiguration(name: name, places: places)
         do {
             let host: SimulatedHost = try await SimulatedHost(
                 configuration,

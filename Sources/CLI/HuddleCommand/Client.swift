@@ -46,16 +46,7 @@ extension Invocation {
             guard error.code == "notRunning", let places = Places.ofUser,
                 path == places.controlSocket
             else { throw error }
-            guard let process = InstanceLock.holder(keyFile: places.keyFile) else {
-                guard let level = places.requiredLevel else { throw error }
-                let (reason, fix) = Status.upgradeWarning(level.version)
-                throw Failure(
-                    error.code,
-                    "\(error.message): \(reason)",
-                    hint: fix,
-                    exit: error.exit
-                )
-            }
+            guard let process = InstanceLock.holder(keyFile: places.keyFile) else { throw error }
             // A node restores its socket within a second, if the runtime folder exists.
             for _ in 0..<15 {
                 usleep(100_000)

@@ -15,7 +15,6 @@ extension Node {
     }
 
     func requireRoom() throws(HuddleError) -> Room {
-        if case .outdated(let level)? = roomExit { throw HuddleError(.outdated(needs: level)) }
         guard let room else { throw rejection?.error ?? .noRoom }
         return room
     }
@@ -61,7 +60,6 @@ extension RoomExit {
         case .removed: "the room removed this node"
         case .evicted: LogEvent.evicted
         case .full: "the room is full"
-        case .outdated(let level): HuddleError(.outdated(needs: level)).description
         case .duplicateIdentity:
             "another machine uses this node's identity: \(NodeLog.cloneAdvice)"
         }

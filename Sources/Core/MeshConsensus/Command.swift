@@ -41,7 +41,7 @@ package struct Origin: Hashable, Comparable, Sendable {
 /// The bytes, little-endian: version u8 · type u16 · level and require u8 (low four bits the level,
 /// bit 7 `requiresPrimary`) · origin NodeID 32 · incarnation u64 · sequence u64 ·
 /// acknowledgedUpTo u64 · session 16 (zero: the room) · length u32 · payload · signature 64.
-/// The origin signs label, room and ``signedBytes``. From feature level 1 on, it may sign a whole batch
+/// The origin signs label, room and ``signedBytes``. It may also sign a whole batch
 /// instead; the version is then 2, and a ``BatchProof`` follows the signature.
 package struct Command: Hashable, Sendable {
     /// The kind of command, a row of the table of `30-consensus.md` §12.

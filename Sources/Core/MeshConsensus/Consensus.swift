@@ -197,8 +197,6 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     }
     /// The voters without which this side cannot be primary; `nil` if it hears enough of them.
     package var quorumGap: QuorumGap? { isPrimary ? nil : QuorumGap(core.context) }
-    /// The highest feature level that the log shows.
-    package var level: FeatureLevel { core.context.log.level }
     /// The configurations that a primary view must outweigh, as far as this process knows.
     package var required: [PrimaryConfiguration] { core.context.log.required }
     /// The newest view this process installed.

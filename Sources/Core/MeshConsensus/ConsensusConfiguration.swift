@@ -7,8 +7,6 @@ package struct ConsensusConfiguration: Sendable {
     /// The quorum rule that this process demands of a room; `nil` founds ``PartitionPolicy/available``
     /// and joins any.
     package var policy: PartitionPolicy?
-    /// The feature level that the process has seen in the room before; its stored log may be behind.
-    package var knownLevel: FeatureLevel = .base
     /// h: the time between two heartbeats of the leader; shorter finds a crash earlier, costs packets.
     package var heartbeat: Duration = .milliseconds(50)
     /// D for three and more members: silence after which a member is suspect.

@@ -134,9 +134,7 @@ struct Coordinator: Sendable {
     mutating func submit(_ command: Command) throws(SubmitError) -> Ticket {
         let ticket: Ticket = try pipeline.enqueue(command, context)
         // A command that can share a signature with others waits for the end of the turn.
-        if !command.signature.isEmpty || context.log.replica.machine.level == .base {
-            drive { $0.tickRequests(&$1) }
-        }
+        if !command.signature.isEmpty { drive { $0.tickRequests(&$1) } }
         return ticket
     }
 

@@ -83,16 +83,6 @@ struct Entry: Hashable, Sendable {
         self.bytes = bytes
     }
 
-    /// The feature level that a process needs in order to read the entry; a view has its own.
-    var level: FeatureLevel {
-        switch body {
-        case .command(let command): command.proof == nil ? .base : .one
-        case .merge(let record): record.commands.contains { $0.command.proof != nil } ? .one : .base
-        case .page: .one
-        case .view, .noop: .base
-        }
-    }
-
     /// Returns the page, if the entry is a valid one.
     func page(of machine: any StateMachine) -> (any Page)? {
         guard case .page = body else { return nil }

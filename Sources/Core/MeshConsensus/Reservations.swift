@@ -1,8 +1,6 @@
 import MeshWire
 
 /// The votes and ranks that a view keeps for durable members that are not in it.
-///
-/// Views have these from feature level 1 on.
 package struct Reservations: Hashable, Sendable {
     /// The place in rank order to which a member returns.
     package struct Rank: Hashable, Sendable {

@@ -4,9 +4,6 @@ package import MeshWire
 ///
 /// A value: the core copies it cheaply for checkpoints and never applies what is not committed.
 package protocol StateMachine: Sendable {
-    /// The feature level that every member supports; it never falls.
-    var level: FeatureLevel { get }
-
     /// Applies a committed command and answers with the bytes its origin gets back, at most 1 KiB.
     ///
     /// Called once for each (origin, sequence), in log order, with a verified signature.
@@ -124,8 +121,6 @@ package struct MergePlan: MergePlanner {
 }
 
 extension StateMachine {
-    package var level: FeatureLevel { .base }
-
     /// Equal bytes mean the same.
     package func isSameOutcome(of command: Command, _ left: [UInt8]?, _ right: [UInt8]?) -> Bool {
         left == right

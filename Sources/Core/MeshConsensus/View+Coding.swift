@@ -1,10 +1,10 @@
 import MeshWire
 
 // A view, little-endian: epoch 16 · start epoch and index 24 · startHash 32 · flags u8 (1 primary,
-// 2 forced, 4 servers, 8 ranks) · members: count, then process 48, ability u8, joined 24 each ·
+// 2 forced, 4 servers, 8 ranks, 16 rules) · members: count, then process 48, ability u8, joined 24 each ·
 // departed: count, processes · parents: count, epochs · required: count, then epoch 16, flags u8
 // (1 committed, 2 forced, 4 durable, 8 servers), tags each · with flag 4, absent servers: count,
-// voters · with flag 8, ranks: count, then voter u64, joined 24 each.
+// voters · with flag 8, ranks: count, then voter u64, joined 24 each · with flag 16, the rules' version u8.
 // A process: NodeID 32 · incarnation u64 · tag u64.
 
 extension ProcessID: WireValue {
@@ -57,7 +57,7 @@ extension Reservations.Rank: WireValue {
 }
 
 extension Reservations {
-    /// The flags of a view that say which parts follow; a view of level 0 has none.
+    /// The flags of a view that say which parts follow.
     fileprivate var flags: UInt8 { (absentServers == nil ? 0 : 4) | (ranks.isEmpty ? 0 : 8) }
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -85,14 +85,17 @@ extension Reservations {
 
 extension View: WireValue {
     func encode(into writer: inout ByteWriter) {
-        let flags: UInt8 = (primary ? 1 : 0) | (forced ? 2 : 0) | reservations.flags
+        let hasRules: Bool = rules > .initial
+        let flags: UInt8 =
+            (primary ? 1 : 0) | (forced ? 2 : 0) | reservations.flags | (hasRules ? 16 : 0)
         writer.put(epoch, start, startHash, flags, members, departed, parents, required)
         reservations.encode(into: &writer)
+        if hasRules { writer.put(rules) }
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
         let (epoch, start): (Epoch, Position) = try (reader.take(), reader.take())
-        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(15))
+        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(31))
         let members: [Member] = try Member.readList(&reader)
         guard start.epoch == epoch, !members.isEmpty else { throw .invalid(at: reader.offset) }
         try self.init(
@@ -105,7 +108,8 @@ extension View: WireValue {
             start: start,
             startHash: startHash,
             primary: flags & 1 != 0,
-            forced: flags & 2 != 0
+            forced: flags & 2 != 0,
+            rules: flags & 16 != 0 ? reader.take() : .initial
         )
     }
 }

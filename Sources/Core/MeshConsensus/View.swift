@@ -6,7 +6,7 @@ package struct Member: Hashable, Sendable {
     package var process: ProcessID
     /// Declared at the join: mains, wired, memory; higher leads first.
     package var ability: UInt8
-    /// Where the view entry stands that first listed it, or from level 1 on a predecessor with its disk.
+    /// Where the view entry stands that first listed it, or a predecessor with its disk.
     package var joined: Position
 
     /// The ability by which a durable process declares itself a server.
@@ -76,6 +76,8 @@ package struct View: Hashable, Sendable {
     package var primary: Bool
     /// Whether a person or a time-out overruled the weights.
     package var forced: Bool
+    /// The rules by which this view's entry and all later ones are applied.
+    package let rules: RulesVersion
     private var lists: Lists
 
     /// What a view lists; never changed, only replaced.
@@ -154,11 +156,6 @@ package struct View: Hashable, Sendable {
         return min(present, (present + (lists.reservations.absentServers?.count ?? 0)) / 2 + 1)
     }
 
-    /// The feature level that a process needs in order to read this view.
-    package var level: FeatureLevel {
-        reservations != .none || required.contains(where: \.hasServers) ? .one : .base
-    }
-
     /// Whether a member counts in quorums.
     package func isVoter(_ process: ProcessID) -> Bool {
         hasServers ? voters.contains(process.voter) : process.isDurable || !isDurable
@@ -175,7 +172,8 @@ package struct View: Hashable, Sendable {
         start: Position,
         startHash: Digest,
         primary: Bool,
-        forced: Bool = false
+        forced: Bool = false,
+        rules: RulesVersion = .current
     ) {
         self.epoch = epoch
         lists = Lists(
@@ -189,6 +187,7 @@ package struct View: Hashable, Sendable {
         self.startHash = startHash
         self.primary = primary
         self.forced = forced
+        self.rules = rules
     }
 
     /// The leader: the member whose tag the epoch carries.

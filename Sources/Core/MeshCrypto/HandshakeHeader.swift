@@ -13,8 +13,8 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
     case probe = 0x22
     case introduction = 0x23
 
-    /// The protocol version of every Huddle 1.x; the protocol grows by feature levels instead.
-    package static let version: UInt8 = 17
+    /// The protocol version; nodes connect only to their own.
+    package static let version: UInt8 = 18
 
     /// The type and protocol version of a handshake or discovery packet.
     ///

@@ -1,4 +1,4 @@
-package import MeshWire
+import MeshWire
 
 /// What seals the packets of a pair.
 package enum Suite: UInt8, Sendable {
@@ -43,21 +43,6 @@ package struct Capabilities: OptionSet, Hashable, Sendable {
     package static let jumboReceive = Capabilities(rawValue: 2)
     /// Its libsodium has AEGIS-256.
     package static let aegis: Capabilities = Capabilities(rawValue: 4)
-
-    /// The highest feature level that the sender supports, in bits 16 to 23.
-    package var supportedLevel: FeatureLevel {
-        FeatureLevel(number: UInt8(truncatingIfNeeded: rawValue >> 16))
-    }
-
-    /// The feature level of the sender's room, in bits 24 to 31.
-    package var roomLevel: FeatureLevel { FeatureLevel(number: UInt8(rawValue >> 24)) }
-
-    /// Returns these capabilities with both levels replaced.
-    package func with(supported: FeatureLevel, room: FeatureLevel) -> Capabilities {
-        Capabilities(
-            rawValue: rawValue & 0xffff | UInt32(supported.number) << 16 | UInt32(room.number) << 24
-        )
-    }
 }
 
 /// When a key must be replaced and when it stops (`10-security.md` §6).

@@ -107,8 +107,6 @@ package struct RoomRecord: Sendable {
     package var policy: PartitionPolicy?
     /// `nil` in a record of format version 1.
     package var roster: Roster?
-    /// The feature level that a process must support to resume the room.
-    package var level: FeatureLevel = .base
     /// Whether the membership ends with the process, so that the record must not reach a disk.
     package var isTemporary: Bool = false
 

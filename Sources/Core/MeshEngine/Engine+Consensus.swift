@@ -7,10 +7,6 @@ import MeshWire
 // Passes what consensus puts out to the peers, the disk, the other components and the application.
 extension Engine {
     mutating func receive(_ output: ConsensusOutput, now: Instant) {
-        // A learner stores views without an event, and version 1.0 cannot read those of level 1.
-        let mayRaiseLevel: Bool =
-            !output.events.isEmpty || !output.writes.isEmpty && runtime?.requiredLevel == .base
-        guard !mayRaiseLevel || adoptLevel(now: now) else { return }
         for message in output.messages { send(message, now: now) }
         for write in output.writes {
             // The others count on this vote from now on, so the node must be able to come back.
@@ -116,50 +112,12 @@ extension Engine {
         }
     }
 
-    // MARK: Feature levels
-
-    /// Acts on the level of the log, before anything that follows from it is sent or stored.
-    ///
-    /// Returns `false` if this node is too old for it, and is therefore out of the room.
-    private mutating func adoptLevel(now: Instant) -> Bool {
-        guard let level = runtime?.unadoptedLevel else { return true }
-        guard level <= configuration.features.level else {
-            exitRoom(.outdated(needs: level), now: now)
-            return false
-        }
-        runtime?.adopt(level)
-        endpoint.require(level, now: now)
-        // An older version must find the level in the record before it opens the database.
-        storeRecord()
-        return true
-    }
-
-    /// As leader, proposes a higher level if all members support one.
-    func raiseLevel(isWaiting: Bool = false, now: Instant) {
-        guard let runtime, configuration.features.level > runtime.level, lifecycle.isMember,
-            let roster
-        else { return }
-        runtime.raiseLevel(isWaiting: isWaiting, roster: roster, links: links, now: now)
-    }
-
-    /// Sends the leader what it needs to raise the level; the periodic exchange takes a second per member.
-    mutating func supportNextLevel(now: Instant) {
-        guard let runtime, configuration.features.level > runtime.level,
-            let digest = roster?.digest,
-            let leader = runtime.leaderAwaitingDigest(digest, links: links, now: now)
-        else { return }
-        endpoint.sendControl(machine: .rosterDigest, digest.bytes, to: leader)
-    }
-
     // MARK: The room's state
 
     /// Lets the locks and ephemeral values act on a change of the room, of the view or of the time.
     func reviewLeases(now: Instant) {
         guard let runtime else { return }
-        let hosting: [Correction] =
-            configuration.declinesHosting
-            ? Hosting.corrections(in: runtime.state, of: process, messaging: messaging) : []
-        events.append(contentsOf: runtime.reviewLeases(adding: hosting, now: now))
+        events.append(contentsOf: runtime.reviewLeases(now: now))
     }
 
     /// Tells the application and the other components what has changed in the room's state.
@@ -199,7 +157,7 @@ extension DiscardedWrite {
         position = entry.position
         origin = entry.command.origin.nodeID
         session = entry.command.session
-        // A command of a later version is named by its place alone.
+        // A command that cannot be read is named by its place alone.
         command = try? RoomCommand(type: entry.command.type, payload: entry.command.payload)
     }
 }

@@ -69,9 +69,6 @@ extension Engine {
                 connected(connection, now: now)
                 // The first company is stored at once: a room that had any is not left unasked.
                 if runtime?.knowsAddresses == false { recordAddresses() }
-            case .rekeyed(let peer):
-                // Version 1.0 forgets what a peer holds whenever it reports a handshake as `connected`.
-                if links[peer]?.supportedLevel == .base { attachments.announce(to: peer) }
             case .disconnected(let peer, let incarnation, let reason):
                 disconnected(peer, incarnation: incarnation, reason: reason, now: now)
             case .migrated(let peer, let path):
@@ -93,8 +90,6 @@ extension Engine {
                 dialFailed(dial, failure, now: now)
             case .unlisted(let address):
                 introduceSelf(to: address)
-            case .outdated(let level):
-                transition(.outdated(needs: level), now: now)
             case .connection(let peer, let event):
                 receive(event, from: peer, now: now)
             case .violation:
@@ -155,7 +150,6 @@ extension Engine {
         case .directoryQuery:
             try? Directory.reply(to: bytes.raw, from: peer, endpoint: &endpoint, now: now)
         case .rosterDigest:
-            if let digest = Digest(bytes) { runtime?.noteRosterDigest(digest, of: peer) }
             keeper?.receive(digest: bytes, from: peer, endpoint: &endpoint, now: now)
         case .clock:
             receiveClock(bytes, from: link.process, now: now)

@@ -69,7 +69,7 @@ extension Engine {
         let position: Int =
             links.firstIndex { connection.peer < $0.process.nodeID } ?? links.endIndex
         links.insert(
-            Link(process: peer, supportedLevel: connection.supportedLevel, heard: now),
+            Link(process: peer, heard: now),
             at: position
         )
         messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)

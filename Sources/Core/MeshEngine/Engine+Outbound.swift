@@ -131,16 +131,6 @@ extension Engine {
     ) {
         do throws(CommandRefusal) {
             try command.validate()
-            let type: UInt16 = configuration.features.type(of: command.type)
-            // A stored log outlasts a restart only from level 1 on.
-            if command.type == .append && process.isDurable
-                || runtime?.mayOutgrowLevel(command, in: session) == true
-            {
-                raiseLevel(isWaiting: true, now: now)
-            }
-            guard reachLevel(forCommandType: type, now: now) else {
-                throw .upgradeNeeded(type: type)
-            }
         } catch {
             // The limits are those every replica would apply; refusing here loses nothing.
             let result = Committed(
@@ -160,14 +150,6 @@ extension Engine {
         ) {
             complete(request, .failure(failure), now: now)
         }
-    }
-
-    /// Returns whether the room has the level that a type of command needs, or is about to get it.
-    private func reachLevel(forCommandType type: UInt16, now: Instant) -> Bool {
-        let needed: FeatureLevel = FeatureLevel(ofCommandType: type)
-        guard needed > .base, needed > runtime?.level ?? .base else { return true }
-        raiseLevel(isWaiting: true, now: now)
-        return runtime?.hasOrProposes(needed) == true
     }
 
     private mutating func perform(lease command: LeaseCommand, now: Instant) {

@@ -98,7 +98,6 @@ package struct Engine: ~Copyable {
         var endpointStream: SeededGenerator = streams.stream("endpoint")
         var secrets: any SecretSource = secrets
         self.configuration = configuration
-        self.configuration.endpoint.supportedLevel = configuration.features.level
         self.identity = identity
         generator = streams.stream("engine")
         lifecycle = RoomLifecycle(
@@ -285,11 +284,7 @@ package struct Engine: ~Copyable {
         }
         if let runtime {
             runtime.expireAbsences(now: now)
-            supportNextLevel(now: now)
-            raiseLevel(now: now)
-            // At level 0, a move that this node cannot decide arrives without a change of the room.
-            let mayHoldMove: Bool = configuration.declinesHosting && runtime.level == .base
-            if mayHoldMove || runtime.isLeaseReviewDue(now: now) { reviewLeases(now: now) }
+            if runtime.isLeaseReviewDue(now: now) { reviewLeases(now: now) }
         }
         advancePlayback(to: now)
         maintainLinks(now: now)

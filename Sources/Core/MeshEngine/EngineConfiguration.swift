@@ -33,8 +33,6 @@ package struct EngineConfiguration: Sendable {
     package var endpoint = EndpointConfiguration()
     /// How much of the past the room's parts remember; the same on all members.
     package var retention: RetentionLimits = .standard
-    /// The feature level that this process supports.
-    package var features: FeatureSet = .current
     /// Whether the node joins sessions for clients, and so leaves the host's role to others.
     package var declinesHosting: Bool = false
     /// Adapts the consensus of a room, whose identifier stands in it already.

@@ -108,10 +108,6 @@ extension Engine {
     /// How the last stay in a room has ended, or what is known so far about the end of this one.
     package var exitCause: ExitCause { lifecycle.exitCause }
 
-    package var levelStatus: LevelStatus? {
-        roster.flatMap { runtime?.levelStatus(roster: $0, links: links) }
-    }
-
     /// The nodes that offer themselves as servers in the view, or have a server's vote while absent.
     package var servers: Set<NodeID> {
         guard let runtime else { return [] }

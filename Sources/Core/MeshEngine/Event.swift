@@ -104,8 +104,6 @@ package enum RoomExit: Hashable, Sendable {
     case full
     /// Another node uses the same identity.
     case duplicateIdentity
-    /// The room has a feature level that this version does not support.
-    case outdated(needs: FeatureLevel)
 }
 
 /// A view in the words a person needs.
@@ -180,8 +178,6 @@ package enum AdmissionFailure: Error, Hashable, Sendable {
     case notAdmitted
     /// The node was removed from the room.
     case evicted
-    /// The room has a feature level that this version does not support.
-    case outdated(needs: FeatureLevel)
 }
 
 /// An acknowledged write that a lost merge took out of the state.

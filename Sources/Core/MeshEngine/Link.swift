@@ -3,7 +3,6 @@ import MeshWire
 /// A connected node.
 struct Link: Sendable {
     var process: ProcessID
-    let supportedLevel: FeatureLevel
     /// When consensus was last told that a packet came, and how many bytes had come by then.
     var heard: Instant
     var heardBytes: UInt64 = 0

@@ -146,11 +146,7 @@ final class Arbitration {
         if mayRetry, let pending = decision, pending.needsSubmission {
             if pending.basis.holds(in: state.log) {
                 decision?.needsSubmission = false
-                // At level 0 the room cannot repeat this check.
-                port.submit(
-                    port.level >= .one ? pending.command.based(on: pending.basis) : pending.command,
-                    as: pending.request
-                )
+                port.submit(pending.command.based(on: pending.basis), as: pending.request)
             } else {
                 decision = nil
             }

@@ -11,8 +11,6 @@ struct SessionPort {
     var now: Instant { context.now }
     var state: RoomSession? { context.roster.room?.session(session) }
 
-    var level: FeatureLevel { context.roster.room?.level ?? .base }
-
     func contains(_ id: ParticipantID) -> Bool { context.roster.contains(id, in: session) }
     func maySend(_ id: ParticipantID) -> Bool { context.roster.sender(id, in: session) != nil }
     func emit(_ event: MessagingEvent) { context.events.append(event) }

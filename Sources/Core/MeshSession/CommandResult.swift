@@ -36,8 +36,6 @@ package enum CommandRefusal: Error, Hashable, Sendable {
     case malformed
     /// A field has the right form and no meaning: an empty key, a capacity of zero.
     case invalid
-    /// A type that this version does not know; nothing more is applied here.
-    case upgradeNeeded(type: UInt16)
     /// A field is longer than its limit in bytes.
     case tooLarge(limit: Int)
     /// A table is full; `limit` is its size, or that of the bytes it holds.
@@ -170,9 +168,6 @@ extension CommandRefusal {
         switch self {
         case .malformed: code(0)
         case .invalid: code(1)
-        case .upgradeNeeded(let type):
-            code(2)
-            writer.write(type)
         case .tooLarge(let limit):
             code(3)
             writer.writeCount(limit)
@@ -220,7 +215,6 @@ extension CommandRefusal {
         switch try reader.read(UInt8.self) {
         case 0: self = .malformed
         case 1: self = .invalid
-        case 2: self = .upgradeNeeded(type: try reader.read())
         case 3: self = .tooLarge(limit: try reader.readCount(limit: 1 << 40))
         case 4: self = .full(try reader.readCase(), limit: try reader.readCount(limit: 1 << 30))
         case 5: self = .notMember

@@ -28,7 +28,7 @@ package struct DecisionBasis: Hashable, Sendable {
 }
 
 extension RoomCommand {
-    /// Returns the form of an arbiter's answer that level 1 requires.
+    /// Returns an arbiter's answer in the form that the room checks against its log.
     package func based(on basis: DecisionBasis) -> RoomCommand {
         switch self {
         case .append(let draft): .acceptMove(draft, basis)

@@ -2,7 +2,6 @@
 // everywhere; `text` and `blob` are a varint length and bytes; `participant` is 16 bytes.
 //
 //   0x01 setProfile     profile (see MemberProfile)
-//   0x04 raiseLevel     level u8 · epoch 16
 //   0x10 startSession   activity · lifetime u8 · leadMode u8 · options 13 · text slot · expected 16
 //   0x11 setActivity    activity: text identifier · blob payload · blob metadata
 //   0x12 endSession     isExpiry u8
@@ -48,7 +47,7 @@ package import MeshWire
 
 /// Why a type and a payload are no command of this version.
 package enum RoomCommandError: Error, Hashable, Sendable {
-    /// A type that this version does not know: whoever applies it must be newer.
+    /// A type that this version does not know.
     case unknownType(UInt16)
     /// The payload is not what the type demands.
     case malformed(WireError)
@@ -78,9 +77,6 @@ extension RoomCommand {
         switch self {
         case .setProfile(let profile):
             profile.write(to: &writer)
-        case .raiseLevel(let level, let view):
-            writer.write(level.number)
-            writer.write(view)
         case .startSession(let blueprint):
             writer.write(blueprint.activity)
             writer.write(blueprint.lifetime.rawValue)
@@ -183,11 +179,6 @@ extension RoomCommand {
         switch type {
         case .setProfile:
             command = .setProfile(try reader.readProfile(nameLimit: most))
-        case .raiseLevel:
-            command = .raiseLevel(
-                FeatureLevel(number: try reader.read()),
-                view: try reader.readEpoch()
-            )
         case .startSession:
             command = .startSession(
                 SessionBlueprint(

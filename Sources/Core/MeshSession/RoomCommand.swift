@@ -12,8 +12,6 @@ package import MeshWire
 package enum RoomCommand: Hashable, Sendable {
     /// 0x01: what a member shows of itself.
     case setProfile(MemberProfile)
-    /// 0x04: the leader raises the room's feature level, which all members of this view support.
-    case raiseLevel(FeatureLevel, view: Epoch)
     /// 0x10: starts the session that the record names; it may take the place of the one in its slot.
     case startSession(SessionBlueprint)
     /// 0x11: replaces the session's activity.
@@ -25,7 +23,7 @@ package enum RoomCommand: Hashable, Sendable {
     case join(nonce: UInt64)
     /// 0x14: the origin's participant leaves.
     case leave
-    /// 0x15: the leader removes a participant that was away longer than the grace; from level 1, a node may also remove its own program.
+    /// 0x15: the leader removes a participant that was away longer than the grace; a node may also remove its own program.
     case expire(ParticipantID)
     /// 0x16: capacity, lock, control and rights.
     case setOptions(SessionOptions)
@@ -106,7 +104,6 @@ extension RoomCommand {
 /// The numbers of the commands that this version knows.
 package enum CommandType: UInt16, CaseIterable, Sendable {
     case setProfile = 0x01
-    case raiseLevel = 0x04
     case startSession = 0x10
     case setActivity = 0x11
     case endSession = 0x12
@@ -228,7 +225,7 @@ package enum SessionLifetime: UInt8, CaseIterable, Sendable {
     case untilEmpty = 0
     /// Until the initiator's participant left, or the last one.
     case endsWhenInitiatorLeaves = 1
-    /// While it has participants, values or (from level 1) a log; a session becomes so when a participant with a disk goes down.
+    /// While it has participants, values or a log; a session becomes so when a participant with a disk goes down.
     case stored = 2
 }
 
@@ -306,7 +303,6 @@ extension RoomCommand {
     package var type: CommandType {
         switch self {
         case .setProfile: .setProfile
-        case .raiseLevel: .raiseLevel
         case .startSession: .startSession
         case .setActivity: .setActivity
         case .endSession: .endSession
@@ -381,14 +377,12 @@ extension RoomCommand {
             try Self.validate(key: key)
             try Self.require(element.count, atMost: SessionLimits.elementBytes)
         case .edit(let edits):
-            guard edits.count <= ValueEdit.countLimit else {
-                throw .full(.keys, limit: Limits.valueKeys)
-            }
+            try Self.require(edits.count, atMost: ValueEdit.countLimit)
             for edit in edits { try Self.validate(key: edit.key, bytes: edit.value ?? []) }
             guard
                 edits.reduce(0, { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) + 8 })
                     < Limits.editBytes
-            else { throw .full(.values, limit: Limits.sessionValueBytes) }
+            else { throw .tooLarge(limit: Limits.editBytes) }
         case .importValues(_, .part(_, let edits)):
             guard edits.allSatisfy({ $0.value != nil }) else { throw .invalid }
             try RoomCommand.edit(edits).validate()
@@ -412,7 +406,7 @@ extension RoomCommand {
         case .acknowledgeConflict(_, let key), .removeEphemeral(_, let key):
             try Self.require(key.utf8.count, atMost: Limits.keyBytes)
         case .endSession, .join, .leave, .expire, .giveLead, .takeLead, .setLeadMode,
-            .removeAttachment, .requestState, .releaseLock, .expireLocks, .raiseLevel,
+            .removeAttachment, .requestState, .releaseLock, .expireLocks,
             .declineHosting, .importValues:
             break
         }

@@ -49,7 +49,7 @@ package enum RoomEvent: Hashable, Sendable {
     case logRolledBack(SessionID, [LogRecord])
     /// Entries that are no longer kept may have been lost, so the log's readers must start over.
     case logReplaced(SessionID)
-    /// Something without an event of its own has changed, such as the feature level or who may be the host.
+    /// Something without an event of its own has changed, such as who may be the host.
     case sessionChanged(SessionID)
     /// The arbiter answered a move with a no; whoever did not follow the log does not hear of it.
     case moveRefused(SessionID, MoveID, note: String)
@@ -63,8 +63,6 @@ package enum RoomEvent: Hashable, Sendable {
     case conflictFound(Conflict)
     /// A conflict was acknowledged.
     case conflictSettled(SessionID, Conflict.Subject, key: String)
-    /// The log holds a command that this version does not know; every session ended here.
-    case upgradeNeeded(type: UInt16)
 }
 
 /// A participant's request for the session's state, the same for all who apply it.
@@ -117,8 +115,6 @@ package enum SessionEndReason: Hashable, Sendable {
     case initiatorLeft
     /// Nobody joined it in time.
     case expired
-    /// This version is too old for the room.
-    case upgradeNeeded
     /// It ended on a branch that was merged, and nobody went on with it here.
     case endedElsewhere
     /// It ended while this process did not follow the log.

@@ -31,11 +31,6 @@ extension RoomState {
             guard origin.tag == leader else { throw .notLeader }
             locks.expire(absentSince: start, at: position)
             return .done
-        case .raiseLevel(let next, let view):
-            // A later view may have members that the leader did not check.
-            guard origin.tag == leader, position.epoch == view else { throw .notLeader }
-            raiseLevel(to: next)
-            return .done
         default:
             break
         }
@@ -75,8 +70,7 @@ extension RoomState {
         guard let caller = sessions[index].participant(of: origin) else { throw .notJoined }
         switch command {
         case .setProfile, .startSession, .endSession, .join, .expire, .playback,
-            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks,
-            .raiseLevel:
+            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks:
             preconditionFailure("handled above: \(command.type)")
         case .leave:
             remove(caller.id, fromSessionAt: index, .left)
@@ -115,8 +109,8 @@ extension RoomState {
         case .acceptMove(_, let basis) where !basis.holds(in: sessions[index].log),
             .rejectMove(_, _, let basis) where !basis.holds(in: sessions[index].log):
             throw .stale
-        case .append(let draft) where draft.answers != nil && level >= .one:
-            // It was decided before the level rose, and does not say on what.
+        case .append(let draft) where draft.answers != nil && rules.checksDecisions:
+            // It does not say on which log it was decided.
             throw .stale
         case .appendCommands(let batch):
             try requireControl(caller, sessionAt: index)
@@ -305,7 +299,7 @@ extension RoomState {
     ///
     /// A session that is meant for the whole room would otherwise fill up with crashed processes.
     private func longestAway(in session: RoomSession) -> ParticipantID? {
-        guard level >= .one, session.participants.count == Limits.participants,
+        guard rules.dropsAbsentEarly, session.participants.count == Limits.participants,
             Int(session.options.capacity) == Limits.participants
         else { return nil }
         // The session might end with its initiator.
@@ -323,7 +317,7 @@ extension RoomState {
         by origin: ProcessID
     ) throws(CommandRefusal) {
         let owner: NodeID? = sessions[index].participant(id).map { self.owner(of: $0.process) }
-        guard origin.tag == leader || level >= .one && owner == origin.nodeID else {
+        guard origin.tag == leader || rules.dropsAbsentEarly && owner == origin.nodeID else {
             throw .notLeader
         }
         guard let participant = sessions[index].participant(id) else {

@@ -7,9 +7,6 @@ struct RoomDifference {
     private(set) var events: [RoomEvent] = []
 
     init(from old: RoomState, to new: RoomState) {
-        if let upgradeNeeded = new.upgradeNeeded, old.upgradeNeeded == nil {
-            events.append(.upgradeNeeded(type: upgradeNeeded))
-        }
         for session in old.sessions where new.session(session.id) == nil {
             // Who has its slot now took its place, here or on the way.
             let heir = new.session(inSlot: session.slot)
@@ -37,7 +34,7 @@ struct RoomDifference {
         for session in new.sessions {
             if let before = old.session(session.id), session.continues(before) {
                 append(session, from: before)
-                if new.level != old.level || session.hostDecliners != before.hostDecliners
+                if session.hostDecliners != before.hostDecliners
                     || session.log.machine != before.log.machine
                 {
                     events.append(.sessionChanged(session.id))

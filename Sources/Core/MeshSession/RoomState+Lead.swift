@@ -90,7 +90,7 @@ extension RoomState {
         let isOrphan =
             session.lifetime == .endsWhenInitiatorLeaves
             && participant.process == session.initiator
-        let hasLog: Bool = level >= .one && !session.log.isUnused
+        let hasLog: Bool = rules.keepsLogs && !session.log.isUnused
         let isKept: Bool = session.lifetime == .stored && (session.values.count > 0 || hasLog)
         if isOrphan || session.participants.isEmpty && !isKept {
             end(sessionAt: index, isOrphan ? .initiatorLeft : .everyoneLeft)

@@ -75,7 +75,7 @@ extension RoomState {
     }
 
     mutating func take(_ replay: LogReplay, into id: SessionID, at position: Position) {
-        guard level >= .one, let index = sessionIndex(id) else { return }
+        guard let index = sessionIndex(id) else { return }
         let space: Int = limits.spaceForOtherData(in: sessions)
         for record in replay.apply(to: &sessions[index].log, space: space, at: position) {
             events.append(.logAppended(id, record))

@@ -1,3 +1,4 @@
+package import MeshConsensus
 package import MeshWire
 
 extension RoomState {
@@ -7,10 +8,11 @@ extension RoomState {
         leader: UInt64,
         departed: [ProcessID],
         isPrimary: Bool = true,
+        rules: RulesVersion = .current,
         at position: Position
     ) {
         begin(at: position)
-        guard upgradeNeeded == nil else { return }
+        adopt(rules)
         self.leader = leader
         locks.install(members: present, isPrimary: isPrimary, at: position)
         let present = present.sorted()
@@ -92,7 +94,7 @@ extension RoomState {
     /// Their processes have probably ended, and nothing can take their place. One that does return is a
     /// new member.
     mutating func forgetExpiredGuests() {
-        guard level >= .one else { return }
+        guard rules.dropsAbsentEarly else { return }
         for member in members where !member.isPresent && member.process.kind == .temporary {
             let isListed: Bool = sessions.contains { $0.participant(of: member.process) != nil }
             if !isListed { forget(member.process) }

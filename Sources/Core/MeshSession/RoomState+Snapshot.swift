@@ -2,9 +2,9 @@
 // count and their elements, sorted and without doubles; `process` is node 32 · incarnation u64 ·
 // tag u64; `position` is 24 bytes.
 //
-//   FE and the feature level u8, unless that is 0
+//   FE and the rules' version u8, unless that is 0
 //   3 and what is held by reference (see PagedValues), if anything is; those sessions have no values below
-//   version u8 (2 if it has leases, else 1) · upgradeNeeded u8 (0 no, 1 yes and the type u16) · leader u64
+//   version u8 (2 if it has leases, else 1) · 0 u8 · leader u64
 //   members, by process:   process · profile · isPresent u8 · changedAt position
 //   sessions, by id:       id 16 · initiator process · startedAt position · lifetime u8
 //                          activity · options 13 · leadMode u8 · text slot · lead 16 (zero: none)
@@ -15,8 +15,8 @@
 //   journal, in order:         entry (see JournalEntry) · author 16 · node 32
 //   log                        nextIndex u64 · entries: index u64 · position · author 16 · draft
 //   playback                   (see MeshWire's PlaybackState+Coding.swift)
-//   from level 1:          bit 7 of lifetime adds declinesHosting u8 to each participant,
-//                          and hasMachine u8 before the log (see OrderedLog)
+//   extended:                  bit 7 of lifetime adds declinesHosting u8 to each participant,
+//                              and hasMachine u8 before the log (see OrderedLog)
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version
@@ -33,7 +33,7 @@ extension RoomState {
     /// The canonical bytes of the state.
     package func snapshot() -> [UInt8] {
         var writer = ByteWriter(capacity: 4096)
-        writer.write(level.prefix)
+        writer.write(rules.prefix)
         let paged: PagedValues = pagedValues
         if !paged.isEmpty {
             writer.write(Self.pagedVersion)
@@ -59,7 +59,7 @@ extension RoomState {
     /// A table of one page stays inline, which spares a small room the round trip for it.
     private var pagedValues: PagedValues {
         let large: [RoomSession] = sessions.filter {
-            level >= .one && $0.values.directory.count > 1
+            rules.pagesValues && $0.values.directory.count > 1
         }
         return PagedValues(
             staged: staged,
@@ -70,8 +70,7 @@ extension RoomState {
 
     private func write(to writer: inout ByteWriter) {
         writer.write(UInt8(hasLeases ? 2 : 1))
-        writer.write(flag: upgradeNeeded != nil)
-        if let upgradeNeeded { writer.write(upgradeNeeded) }
+        writer.write(UInt8(0))
         writer.write(leader)
         writer.writeCount(members.count)
         for member in members {
@@ -98,17 +97,17 @@ extension RoomState {
     ///
     /// Throws without a change if the bytes are not canonical or break a limit.
     package mutating func restore(from snapshot: RawSpan, pages: PageLookup) throws(WireError) {
-        var restored = RoomState(retention, features, paging, digest: digest)
+        var restored = RoomState(retention, paging, digest: digest)
         var reader = ByteReader(snapshot)
-        restored.level = FeatureLevel(prefixOf: snapshot)
-        guard restored.level <= features.level else { throw .invalid(at: 1) }
-        _ = try reader.readBytes(restored.level.prefix.count)
+        restored.rules = RulesVersion(prefixOf: snapshot)
+        guard restored.rules <= .current else { throw .invalid(at: 1) }
+        _ = try reader.readBytes(restored.rules.prefix.count)
         var version: UInt8 = try reader.read()
         let paged: PagedValues? =
             version == Self.pagedVersion ? try PagedValues(reading: &reader, pages: pages) : nil
         if paged != nil { version = try reader.read() }
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
-        if try reader.readFlag() { restored.upgradeNeeded = try reader.read(UInt16.self) }
+        guard try reader.read(UInt8.self) == 0 else { throw .invalid(at: reader.offset - 1) }
         restored.leader = try reader.read()
         for _ in 0..<(try reader.readCount(limit: SessionLimits.members)) {
             let start = reader.offset
@@ -147,7 +146,7 @@ extension RoomState {
             throw .overLimit(UInt64(restored.byteCount), at: reader.offset)
         }
         for table in paged?.tables ?? [] {
-            guard restored.level >= .one, let index = restored.sessionIndex(table.session),
+            guard restored.rules.pagesValues, let index = restored.sessionIndex(table.session),
                 restored.sessions[index].values.count == 0
             else { throw .invalid(at: reader.offset) }
             restored.sessions[index].values = table.values
@@ -219,7 +218,7 @@ extension RoomState {
 }
 
 extension RoomSession {
-    /// Marks the encoding of a session that uses level 1; any other keeps the bytes of level 0.
+    /// Marks the encoding of a session that has a state machine, or a participant that declines hosting.
     private static let extendedFlag: UInt8 = 0x80
 
     private var isExtended: Bool { log.machine != nil || !hostDecliners.isEmpty }

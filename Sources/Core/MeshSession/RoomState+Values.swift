@@ -1,4 +1,4 @@
-package import MeshWire
+import MeshWire
 
 extension RoomState {
     /// Applies a command of the values; the caller may change them.
@@ -152,30 +152,6 @@ extension RoomState {
             to: totals,
             space: limits.roomBytes - limits.usage(of: sessions)
         )
-    }
-
-    /// Returns the most that a command adds to a session's values, or `nil` if it writes none.
-    package func growth(by command: RoomCommand, of id: SessionID) -> ValueTotals? {
-        guard let table = session(id)?.values else { return nil }
-        func growth(_ key: String, _ value: [UInt8]?) -> ValueTotals {
-            let cost: Int? = value.map { ValueTable.cost(key, .bytes($0)) }
-            return (cost.map { ValueTotals(cost: $0, isEphemeral: false) } ?? .zero)
-                - table.totals(of: key)
-        }
-        switch command {
-        case .put(let key, let value), .compareAndSet(let key, _, let value),
-            .putEphemeral(let key, _, let value):
-            return growth(key, value)
-        case .edit(let edits): return edits.reduce(.zero) { $0 + growth($1.key, $1.value) }
-        default: return nil
-        }
-    }
-
-    package func hasSpace(for growth: ValueTotals, in id: SessionID) -> Bool {
-        guard let index = sessionIndex(id) else { return true }
-        return
-            (try? requireRoom(forValues: sessions[index].values.totals + growth, sessionAt: index))
-            != nil
     }
 
     private func require(

@@ -7,9 +7,6 @@ package import MeshWire
 /// same entries in the same order and so has the same state, gives the same results and the same
 /// snapshot bytes. It has three inlets, ``apply(_:at:)``, ``install(_:departed:at:)`` and
 /// ``restore(from:)``. A ``RoomObserver`` tells what changed.
-///
-/// An entry of a type that this version does not know stops the machine (``upgradeNeeded``): what
-/// comes after it could mean anything.
 package struct RoomState: Sendable {
     /// The processes of the room, sorted; those that are away are listed until they leave.
     package internal(set) var members: [RoomMember] = []
@@ -21,10 +18,8 @@ package struct RoomState: Sendable {
     package internal(set) var locks: LockTable = LockTable()
     /// The tag of the process that leads the view.
     package internal(set) var leader: UInt64 = 0
-    /// The features that log entries may use; it never falls.
-    package internal(set) var level: FeatureLevel = .base
-    /// The type that this version does not know, if the log held one; nothing is applied any more.
-    package internal(set) var upgradeNeeded: UInt16?
+    /// The rules by which the next entry is applied; only a stored history has others than the current ones.
+    package internal(set) var rules: RulesVersion = .initial
 
     /// The last entry that was applied; `nil` from a restore to the next one.
     package internal(set) var position: Position? = .zero
@@ -36,7 +31,6 @@ package struct RoomState: Sendable {
     var events: RecentEvents
     let paging: Paging
     let retention: Retention
-    let features: FeatureSet
     let digest: @Sendable ([UInt8]) -> Digest
 
     /// The state of a room that was just made; `digest` is the room's hash of 32 bytes.
@@ -44,25 +38,20 @@ package struct RoomState: Sendable {
     /// `pageDigest` is another one for pages of values.
     package init(
         retention: RetentionLimits = .standard,
-        features: FeatureSet = .current,
         digest: @escaping @Sendable ([UInt8]) -> Digest,
         pageDigest: (@Sendable ([UInt8]) -> Digest)? = nil
     ) {
-        self.init(
-            Retention(retention),
-            features,
-            Paging(retention, digest: pageDigest ?? digest),
-            digest: digest
-        )
+        let paging: Paging = Paging(retention, digest: pageDigest ?? digest)
+        self.init(Retention(retention), paging, digest: digest)
     }
 
     init(
         _ retention: Retention,
-        _ features: FeatureSet,
         _ paging: Paging,
         digest: @escaping @Sendable ([UInt8]) -> Digest
     ) {
-        (self.retention, self.features, self.digest) = (retention, features, digest)
+        self.retention = retention
+        self.digest = digest
         self.paging = paging
         events = RecentEvents(limit: Int(retention.recentEntries))
     }
@@ -128,22 +117,9 @@ package struct RoomState: Sendable {
     package mutating func result(of record: Command, at position: Position) -> CommandResult {
         begin(at: position)
         if !staged.pages.isEmpty { staged = StagedPages() }
-        if let type = upgradeNeeded { return .refused(.upgradeNeeded(type: type)) }
-        // Every version refuses this alike, whether it knows the type or not.
-        guard FeatureLevel(ofCommandType: record.type) <= level else {
-            return .refused(.upgradeNeeded(type: record.type))
-        }
-        let command: RoomCommand
-        do {
-            command = try features.command(type: record.type, payload: record.payload)
-        } catch {
-            switch error {
-            case .malformed:
-                return .refused(.malformed)
-            case .unknownType(let type):
-                stop(at: type)
-                return .refused(.upgradeNeeded(type: type))
-            }
+        if rules < .current, let result = replayFormer(record, at: position) { return result }
+        guard let command = try? RoomCommand(type: record.type, payload: record.payload) else {
+            return .refused(.malformed)
         }
         do {
             try command.validate()
@@ -151,24 +127,6 @@ package struct RoomState: Sendable {
         } catch {
             return .refused(error)
         }
-    }
-
-    /// Ends every session here: the log speaks of what this version cannot do.
-    private mutating func stop(at type: UInt16) {
-        upgradeNeeded = type
-        for session in sessions { events.append(.sessionEnded(session.id, .upgradeNeeded)) }
-        sessions = []
-        events.append(.upgradeNeeded(type: type))
-    }
-
-    mutating func raiseLevel(to next: FeatureLevel) {
-        guard next > level else { return }
-        // At level 0, the pages depend on whether a replica has restored a snapshot.
-        for index in sessions.indices where level == .base {
-            sessions[index].values = ValueTable(sessions[index].values.entries, paging)
-        }
-        level = next
-        for session in sessions { events.append(.sessionChanged(session.id)) }
     }
 
     mutating func begin(at position: Position) {
@@ -180,7 +138,7 @@ package struct RoomState: Sendable {
         }
     }
 
-    package var limits: StateLimits { StateLimits(level) }
+    package var limits: StateLimits { rules.limits }
 
     /// The bytes of all sessions.
     var byteCount: Int { sessions.reduce(0) { $0 + $1.byteCount } }
@@ -249,6 +207,7 @@ extension RoomState: StateMachine {
             leader: view.epoch.proposer,
             departed: departed,
             isPrimary: view.primary,
+            rules: view.rules,
             at: position
         )
     }

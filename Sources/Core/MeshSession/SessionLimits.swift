@@ -47,7 +47,7 @@ package enum SessionLimits {
     package static let members = Limits.members + absentMembers
     /// Members that are absent and not forgotten yet; the longest absent goes first.
     package static let absentMembers = RetentionLimits.standard.absentMembers
-    /// Bytes of a room at feature level 0, and from level 1 on of all but its values.
+    /// Bytes of all that a room holds but its values.
     package static let stateBytes = 8_000_000
     /// The holders and waiters of all locks of a room.
     package static let lockRequests: Int = 1024

@@ -43,8 +43,6 @@ public struct CloseReason: RawRepresentable, Hashable, Sendable {
     public static let idle = CloseReason(rawValue: 6)
     /// Another process has connected with the receiver's identity.
     package static let replaced: CloseReason = CloseReason(rawValue: 7)
-    /// One side does not support the feature level of the other's room.
-    package static let incompatible: CloseReason = CloseReason(rawValue: 8)
 }
 
 /// A channel's number, given out by its sender; 0 and 1 exist from the start (`20-transport.md` §2).

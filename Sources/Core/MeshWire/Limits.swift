@@ -24,19 +24,19 @@ public enum Limits {
     public static let sessions = 16
     /// Participants of a session.
     public static let participants = 64
-    /// Keys of a session's values at feature level 0; level 1 allows 100,000.
-    public static let valueKeys = 1024
+    /// Keys of a session's values.
+    public static let valueKeys = 100_000
     /// Bytes of a value's key.
     public static let keyBytes = 256
     /// Bytes of a value.
     public static let valueBytes = 16 << 10
-    /// Bytes of all values of a session at feature level 0; level 1 allows 32 MiB.
-    public static let sessionValueBytes = 1 << 20
+    /// Bytes of all values of a session.
+    public static let sessionValueBytes = 32 << 20
     /// Bytes of an activity.
     public static let activityBytes = 64 << 10
     /// Bytes of a command's payload.
     public static let commandBytes = 68 << 10
-    /// Bytes of the one command that may be larger, which replaces all values of a session.
+    /// Bytes of the one command that may be larger, which writes many values in one step.
     package static let editBytes: Int = 1536 << 10
     /// The grace in which an absent participant is away and its channels resume.
     public static let grace: Duration = .seconds(30)

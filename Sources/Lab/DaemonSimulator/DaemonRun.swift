@@ -9,7 +9,7 @@ import MeshWire
 /// removed and join again, lose power together, or never return; if that costs the room its primary
 /// side, a person adopts one. In one seed in four, a member is up to 2.4 s away. One room in five has the
 /// `majority` policy, unless a policy is given. Two rooms in five have servers, whose roles change at
-/// restarts, and one in five stays at feature level 0 until its founder restarts. The ledger checks these rules:
+/// restarts. The ledger checks these rules:
 ///
 /// - Order: the messages, chat lines, writes and fault rules of one connection take effect in their
 ///   order, and at most once.
@@ -73,7 +73,6 @@ package struct DaemonRun: Sendable {
         for machine in machines where cluster.faults.changesRoles {
             machine.isServer = ledger.happens(0.5)
         }
-        machines[0].holdsLevelZero = ledger.happens(0.2)
         let drawn: PartitionPolicy = ledger.happens(0.2) ? .majority(survivor: nil) : .available
         try await cluster.formRoom(policy: policy ?? drawn)
         let hasDistantMember: Bool = ledger.happens(0.25)

@@ -126,14 +126,8 @@ final class FaultSchedule {
             ledger.note("\(machine.name) is reconnected")
             updatePartition(without: machine)
         case .restart:
-            machine.holdsLevelZero = false
             if changesRoles, ledger.happens(0.3) { machine.isServer.toggle() }
             try await machine.start()
-        case .rejoin where machine.holdsLevelZero:
-            // Without this member the room's level may have risen, so it is upgraded first.
-            await machine.stop(.kill)
-            _ = try await perform(.restart, on: machine)
-            return false
         case .rejoin: return administrator.join(machine)
         }
         return true

@@ -54,7 +54,6 @@ final class Machine {
     private(set) var disturbedUntil: Duration = .seconds(-15)
     /// How its next process starts.
     var isServer: Bool = false
-    var holdsLevelZero: Bool = false
     /// Whether it joins by a temporary invitation.
     var isTemporary: Bool = false
 
@@ -99,7 +98,6 @@ final class Machine {
         configuration.servesClients = true
         configuration.remembersOffers = true
         configuration.isServer = isServer
-        configuration.featureLevel = holdsLevelZero ? 0 : nil
         let host: SimulatedHost = try await SimulatedHost(
             configuration,
             index: index,

@@ -33,7 +33,7 @@ struct Office {
 /// Runs a week of an office's daemons in virtual time, as ``OfficeWeek`` plans it from a seed.
 ///
 /// ``OfficeWorkload`` makes the operator's checks. Half of the rooms have the `majority` policy, unless
-/// a policy is given. One in four starts at feature level 0, and is upgraded before the first day.
+/// a policy is given.
 package struct OfficeRun: Sendable {
     private let seed: UInt64
     private let policy: PartitionPolicy?
@@ -55,16 +55,9 @@ package struct OfficeRun: Sendable {
 
     private func open(_ office: Office, in cluster: Cluster) async throws {
         let ledger: Ledger = cluster.ledger
-        let founder: Machine = cluster.machines[0]
         cluster.faults.impairLinks(delay: 0.0002...0.005, losses: [0, 0, 0.02])
-        founder.holdsLevelZero = ledger.happens(0.25)
         let drawn: PartitionPolicy = ledger.happens(0.5) ? .majority(survivor: nil) : .available
         try await cluster.formRoom(policy: policy ?? drawn)
-        if founder.holdsLevelZero {
-            await founder.stop(.kill)
-            founder.holdsLevelZero = false
-            try await founder.start()
-        }
         try await cluster.run(for: OfficeWorkload.settlingTime)
     }
 

@@ -25,7 +25,6 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             seed: scenario.seed,
             isOpen: true,
             retention: scenario.retention,
-            level: scenario.featureLevel,
             now: now
         )
     }

@@ -40,8 +40,6 @@ package struct Scenario: Sendable {
     var disks: [Int] = []
     /// How much the room remembers.
     var retention: RetentionLimits = .standard
-    /// Raising the level takes a log entry, which would shift the indices and times that existing files name.
-    var featureLevel: FeatureLevel = .base
     /// Whether messages are forged, so that the newest are kept.
     var forges = false
     var body: [Statement] = []

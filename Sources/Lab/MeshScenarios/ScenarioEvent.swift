@@ -30,7 +30,7 @@ enum EngineScenarioEvent: String, ScenarioEvent {
     case participantBack, participantReturned, participantLeft, leadChanged, leadModeChanged
     case stateRequested, valueChanged, conflictFound, conflictSettled, logAppended
     case logRolledBack, moveRefused, attachmentAdded, attachmentRemoved, playbackChanged
-    case upgradeNeeded, logReplaced, sessionChanged
+    case logReplaced, sessionChanged
 
     init(_ event: RoomEvent) {
         switch event {
@@ -62,7 +62,6 @@ enum EngineScenarioEvent: String, ScenarioEvent {
         case .attachmentAdded: self = .attachmentAdded
         case .attachmentRemoved: self = .attachmentRemoved
         case .playbackChanged: self = .playbackChanged
-        case .upgradeNeeded: self = .upgradeNeeded
         }
     }
 }

@@ -32,9 +32,6 @@ struct ScenarioParser {
         guard scenario.retention == .standard || scenario.layer == .engine else {
             throw ScenarioSyntaxError(line: 1, reason: "`limits` requires `layer engine`")
         }
-        guard scenario.featureLevel == .base || scenario.layer == .engine else {
-            throw ScenarioSyntaxError(line: 1, reason: "`feature-level` requires `layer engine`")
-        }
         guard scenario.disks.isEmpty || scenario.layer == .engine else {
             throw ScenarioSyntaxError(line: 1, reason: "`disks` requires `layer engine`")
         }
@@ -112,7 +109,7 @@ struct ScenarioParser {
 
     private static let settings = [
         "scenario", "seed", "policy", "layer", "nodes", "down", "clone", "clock", "ability", "link",
-        "long", "disks", "limits", "feature-level",
+        "long", "disks", "limits",
     ]
 
     private mutating func readSettings(
@@ -167,13 +164,6 @@ struct ScenarioParser {
         case "limits":
             _ = try words.next("limits")
             try readLimits(&words)
-        case "feature-level":
-            _ = try words.next("feature-level")
-            let levels: String = "a level from 0 to \(FeatureLevel.current.number)"
-            scenario.featureLevel = FeatureLevel(number: try words.number(levels))
-            guard scenario.featureLevel <= .current else {
-                throw ScenarioSyntaxError(line: words.line, reason: "expected \(levels)")
-            }
         case "clone":
             _ = try words.next("clone")
             let clone = try node(&words)

@@ -9,7 +9,7 @@ struct ScenarioRefusal {
     /// What `refused WHY` can name; a run can report no others, so the parser's list is complete.
     enum Reason: String, CaseIterable {
         case mismatch, notJoined, notPrimary, suspended, busy, tooLarge, noStore, badSignature
-        case originExpired, sequenceReused, malformed, invalid, upgradeNeeded, full, notMember
+        case originExpired, sequenceReused, malformed, invalid, full, notMember
         case noSuchSession, sessionExists, alreadyJoined, locked, banned, noSuchParticipant
         case participantAway, notExpired, notLead, notInitiator, notLeader, noLead
         case versionMismatch, wrongKind, outOfRange, noSuchConflict, noSuchAttachment
@@ -65,7 +65,6 @@ struct ScenarioRefusal {
         switch refusal {
         case .malformed: reason = .malformed
         case .invalid: reason = .invalid
-        case .upgradeNeeded: reason = .upgradeNeeded
         case .tooLarge: reason = .tooLarge
         case .full: reason = .full
         case .notMember: reason = .notMember
@@ -124,7 +123,7 @@ struct ScenarioRefusal {
         switch failure {
         case .notFound: reason = .notFound
         case .unconfirmed: reason = .unconfirmed
-        case .incompatible, .outdated: reason = .incompatible
+        case .incompatible: reason = .incompatible
         case .roomFull: reason = .roomFull
         case .unreachable: reason = .unreachable
         case .busy: reason = .busy

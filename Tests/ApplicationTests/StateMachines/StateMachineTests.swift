@@ -139,7 +139,7 @@ struct StateMachineTests {
         #expect(account.failure?.kind == .upgradeNeeded && account.state.balance == 1)
     }
 
-    @Test("a log has one use, and needs level 1 for this one")
+    @Test("a log has one use")
     func misuse() async throws {
         struct Other: ReplicableState {
             func apply(_: Int) {}
@@ -153,13 +153,6 @@ struct StateMachineTests {
         try await stage.wait { try await plain.log.append([]) }
         #expect(
             try await stage.failure { _ = try await plain.replicate(Other()) }?.kind == .refused
-        )
-
-        let old = try await Stage(2, level: 0)
-        let session = try await old.run(0) { $0 }
-        #expect(
-            try await old.failure { _ = try await session.replicate(Other()) }?.kind
-                == .upgradeNeeded
         )
     }
 }

@@ -52,27 +52,4 @@ struct BatchProofTests {
         let accepted = forgeries.filter { verifier.isGenuine($0) }
         #expect(forgeries.count > 100 && accepted.isEmpty)
     }
-
-    @Test("a room at level 0 gets a signature for each command, and its leader takes no batch")
-    func levelZero() throws {
-        var context = Context.fixture(me: 1)
-        var requests = RequestTracker()
-        for var command in batch(3) {
-            command.signature = []
-            command.proof = nil
-            _ = try requests.add(command, context)
-        }
-        requests.sign(context)
-        #expect((1...3).allSatisfy { requests.command($0)?.encoded.first == 1 })
-        var sequencer = Sequencer()
-        let decision = sequencer.order(
-            batch(2)[0],
-            floor: 1,
-            of: nil,
-            isAdmitting: true,
-            isSubmitted: { _ in true },
-            &context
-        )
-        guard case .refused(.busy) = decision else { return #expect(Bool(false), "\(decision)") }
-    }
 }

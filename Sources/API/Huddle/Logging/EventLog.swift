@@ -50,9 +50,6 @@ final class EventLog {
         case .inviteBurned(let slot, let reason): write(.invitation, "\(reason) (number \(slot))")
         case .left:
             (members, leader) = ([:], nil)
-            if case .outdated(let level)? = node.roomExit {
-                warn(.versionMismatch, "\(JoinError(.outdated(needs: level)))", node.id)
-            }
             if !node.isStopped { write(.membership, "this node left the room", node.id) }
         default: break
         }
@@ -91,8 +88,8 @@ final class EventLog {
     }
 
     func record(_ mismatch: VersionMismatch) {
-        let error: JoinError = .incompatible(theirs: Int(mismatch.version))
-        warn(.versionMismatch, "\(mismatch.address): \(error)")
+        let cause: ProtocolMismatch = ProtocolMismatch(theirs: Int(mismatch.version))
+        warn(.versionMismatch, "\(mismatch.address) \(cause.description); \(cause.remedy)")
     }
 
     /// Compares lists, because a member's name arrives after the member.

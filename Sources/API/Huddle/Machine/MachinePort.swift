@@ -74,8 +74,6 @@ struct MachinePort: Sendable {
     /// Returns a view whose log has a state machine, after starting one with `initial` if necessary.
     func open(with initial: MachineSnapshot) async throws(HuddleError) -> LogView {
         if session.id == .shared { await node.waitForSharedSession() }
-        // A new room needs a moment to raise its level.
-        let deadline: Instant = node.instant + .seconds(5)
         while true {
             let view: LogView = try await view()
             guard view.absence == nil else { throw .notJoined }
@@ -89,14 +87,6 @@ struct MachinePort: Sendable {
             } catch {
                 switch error.refusal {
                 case .stale?, .wrongKind?: break
-                case .upgradeNeeded? where node.instant < deadline: await pause()
-                case .upgradeNeeded?:
-                    throw HuddleError(
-                        .upgradeNeeded,
-                        "a state machine needs feature level 1, and the room is at level 0",
-                        hint:
-                            "all members must be online once with Huddle 1.1 or later; 'huddle status' shows who is missing"
-                    )
                 default: throw error
                 }
             }

@@ -93,8 +93,8 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
 extension Session {
     /// Returns a replica of this session's state machine, which begins with `initial` unless it exists already.
     ///
-    /// - Throws: `refused` if the session's log has another use; `upgradeNeeded` if the room is at feature level 0 or the
-    ///   state has a later version; `coding`; `tooLarge`; `notJoined`; `suspended`; `timedOut`.
+    /// - Throws: `refused` if the session's log has another use; `upgradeNeeded` if the state has a later version;
+    ///   `coding`; `tooLarge`; `notJoined`; `suspended`; `timedOut`.
     public func replicate<State: ReplicableState>(
         _ initial: State
     ) async throws(HuddleError) -> Replicated<State> {

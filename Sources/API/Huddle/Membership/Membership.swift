@@ -35,8 +35,6 @@ final class Membership {
     var roomName: String = ""
     var view: ViewSummary?
     var formerOffers: FormerOffers?
-    /// The feature level for whose lack the last attempt to enter a room has failed.
-    var lackedLevel: FeatureLevel?
     /// The stored room of the same name that this one has replaced, once that was looked for.
     var namesake: (room: RoomID, stem: String)??
     var journalLimiter: TokenBucket = TokenBucket(CommandType.journalPace)

@@ -43,8 +43,7 @@ extension Node {
     ///
     /// If no member is in reach, the node continues alone and merges with the others later; in a
     /// `majority` room it is suspended until then. Cancelling ends the attempt and keeps the stored
-    /// room. Throws `roomFile` if the stored room cannot be read, and `upgradeNeeded` if the room
-    /// needs a later version of Huddle.
+    /// room. Throws `roomFile` if the stored room cannot be read.
     public func resumeRoom() async throws(HuddleError) -> Room? {
         try await resumeRoom(at: [])
     }
@@ -93,14 +92,7 @@ extension Node {
     func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room? {
         try requireNoRoom()
         guard !Task.isCancelled else { throw .cancelled }
-        // The database of a later version might look damaged, and would be set aside.
-        guard record.level <= supportedLevel else {
-            throw HuddleError(.outdated(needs: record.level))
-        }
-        let state: RecoveredState? = try storage.loadState(
-            of: record.secret.room,
-            features: features
-        )
+        let state: RecoveredState? = try storage.loadState(of: record.secret.room)
         let membership: MembershipID = membership
         stay.roomName = record.name
         storage.record = record
@@ -126,9 +118,6 @@ extension Node {
     /// Resumes a stored room with the secret, the roster and the address that an inviter gave.
     private func resume(invited granted: MeshEngine.RoomRecord) async throws(JoinError) -> Room {
         guard let stored = try? storage.load(granted.secret.room) else { throw .notAdmitted }
-        guard stored.record.level <= supportedLevel else {
-            throw JoinError(.outdated(needs: stored.record.level))
-        }
         guard let record = try? stored.record(mergedWith: granted) else { throw .notAdmitted }
         do {
             if let room = try await resume(record) { return room }
@@ -199,8 +188,6 @@ extension Node {
                 storage.record = nil
             }
         }
-        stay.lackedLevel =
-            if case .joinFailed(_, .outdated(let level))? = event { level } else { nil }
         if case .joined? = event, stay.view?.isUsable == true { await waitForSharedSession() }
         return event
     }

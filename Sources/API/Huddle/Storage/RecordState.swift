@@ -6,23 +6,29 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// policy · [4 · feature level u8, unless that is 0] · [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
+/// policy · 5 · format u8 (12) · [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
-/// Format 1 ends after the policy, or is empty.
+/// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
+/// have `4 · 1` in their place.
 struct RecordState {
+    /// The format of the record and of the room's database. A version refuses any later one, whose
+    /// database it would take for damaged.
+    private static let format: UInt8 = 12
+
     var policy: MeshConsensus.PartitionPolicy = .available
-    var level: FeatureLevel = .base
     var roster: Roster?
     /// Whether the node stores the room in a database, so that a missing one is damage.
     var isDurable: Bool = false
     var isEvicted: Bool = false
     /// What remains of the roster when the node is out of the room; no other member may know of them.
     var removals: [UInt8] = []
+    /// Whether it was read in an earlier format.
+    private(set) var isOutdated: Bool = false
 
     var encoded: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         policy.encode(into: &writer)
-        if level > .base { writer.write([4, level.number]) }
+        writer.write([5, Self.format])
         guard !isEvicted else {
             return writer.bytes + [0xff] + removals
         }
@@ -34,7 +40,6 @@ extension RecordState {
     init(_ room: StoredRoom, isDurable: Bool) {
         self.init(
             policy: room.record.policy ?? .available,
-            level: room.record.level,
             roster: room.record.roster,
             isDurable: isDurable,
             isEvicted: room.standing != .member,
@@ -51,30 +56,30 @@ extension RecordState {
             policy: policy
         )
         record.roster = roster
-        record.level = level
         return isEvicted
             ? StoredRoom(former: record, encodedRemovals: removals) : StoredRoom(member: record)
     }
 
     init(decoding bytes: [UInt8]) throws(WireError) {
+        isOutdated = true
         guard !bytes.isEmpty else { return }
         var reader: ByteReader = ByteReader(bytes.raw)
         policy = try .init(reading: &reader)
         guard reader.remaining > 0 else { return }
-        var format: UInt8 = try reader.read()
-        if format == 4 {
-            level = FeatureLevel(number: try reader.read())
-            format = try reader.read()
+        var tag: UInt8 = try reader.read()
+        if tag == 4 || tag == 5 {
+            let number: UInt8 = try reader.read()
+            guard number <= Self.format else { throw .invalid(at: reader.offset - 1) }
+            isOutdated = number < Self.format
+            guard reader.remaining > 0 else { return }
+            tag = try reader.read()
         }
-        switch format {
+        switch tag {
         case 0xff: (isEvicted, removals) = (true, try reader.readBytes(reader.remaining))
         case 2, 3:
-            (roster, isDurable) = (
-                try Roster(decoding: reader.readBytes(reader.remaining)), format == 3
-            )
-        // A later version's record need only say which version can read it.
-        case _ where level > .current: break
-        default: throw .unknownType(format, at: reader.offset - 1)
+            roster = try Roster(decoding: reader.readBytes(reader.remaining))
+            isDurable = tag == 3
+        default: throw .unknownType(tag, at: reader.offset - 1)
         }
     }
 }

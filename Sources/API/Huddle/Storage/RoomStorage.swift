@@ -257,10 +257,20 @@ final class RoomStorage {
         return records.map(\.room).filter(store.hasDatabase)
     }
 
+    /// Saves a record of an earlier format again, so that its version never opens what this one writes.
+    private func upgradeRecord(of room: RoomID) {
+        guard var file = try? store?.load().records.first(where: { $0.room == room }),
+            let state = try? RecordState(decoding: file.state), state.isOutdated
+        else { return }
+        file.state = state.encoded
+        save(file)
+    }
+
     /// Reads a room's state; a damaged one is set aside for the other members to replace.
-    func loadState(of room: RoomID, features: FeatureSet) throws(HuddleError) -> RecoveredState? {
+    func loadState(of room: RoomID) throws(HuddleError) -> RecoveredState? {
         guard let database, let path = store?.databasePath(room) else { return nil }
         openRoom = room
+        upgradeRecord(of: room)
         do {
             var (state, doubt): (StoredState, DatabaseDoubt?) = try database.load(from: path)
             if state == StoredState(), durableRoom == room {
@@ -268,7 +278,7 @@ final class RoomStorage {
             }
             state.mayBeStale = doubt != nil
             mayBeRestored = doubt != nil
-            let recovered: RecoveredState? = try RecoveredState(room: state, features: features)
+            let recovered: RecoveredState? = try RecoveredState(room: state)
             if let doubt {
                 health.note(
                     "the room's database \(doubt.rawValue); anything that it lacks comes from the other members"

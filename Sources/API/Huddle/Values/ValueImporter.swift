@@ -5,6 +5,9 @@ import MeshWire
 struct ValueImporter {
     /// The cost of the values in one command of a large import.
     private static let partBytes: Int = 128 << 10
+    /// The most values, and their cost, of an import that is a single command; it may delete as many others.
+    private static let singleCount: Int = ValueEdit.countLimit / 2
+    private static let singleBytes: Int = 1 << 20
 
     let values: Values
     let entries: [(key: String, value: [UInt8])]
@@ -17,24 +20,14 @@ struct ValueImporter {
             do { try await values.node.catchUp() } catch { throw .failed(error) }
         }
         let doomed: ValueTable = isReplacing ? await values.table ?? ValueTable() : ValueTable()
-        let small: StateLimits = StateLimits(.base)
         let byteCount: Int = entries.reduce(0) {
             $0 + Values.cost(of: $1.key, byteCount: $1.value.count)
         }
-        guard max(entries.count, doomed.count) > small.keys || byteCount > small.sessionBytes else {
-            return try await edit(deleting: doomed)
-        }
-        do {
-            return try await stage(deleting: doomed)
-        } catch {
-            guard case .failed(let failure) = error, case .upgradeNeeded? = failure.refusal else {
-                throw error
-            }
-            throw .full(limit: entries.count > small.keys ? small.keys : small.sessionBytes)
-        }
+        let isSmall: Bool =
+            max(entries.count, doomed.count) <= Self.singleCount && byteCount <= Self.singleBytes
+        return try await isSmall ? edit(deleting: doomed) : stage(deleting: doomed)
     }
 
-    /// Uses one command, which a room has at every feature level.
     private func edit(deleting doomed: ValueTable) async throws(ValueError) -> (Revision, Int) {
         let kept: Set<[UInt8]> = Set(entries.map { Array($0.key.utf8) })
         let deletions: [ValueEdit] = doomed.entries

@@ -7,14 +7,15 @@ extension Values {
     public struct Usage: Hashable, Sendable {
         /// The number of keys that count toward ``keyLimit``.
         public let keyCount: Int
-        /// The most keys: 100,000, or 1,024 in a room that is held at feature level 0.
+        /// The most keys: 100,000.
         public let keyLimit: Int
         /// The bytes of those keys and their values, and 48 more for each.
         public let byteCount: Int
-        /// The most bytes: 32 MiB, or 1 MiB in a room that is held at feature level 0.
+        /// The most bytes: 32 MiB.
         public let byteLimit: Int
 
-        init(_ table: ValueTable?, within limits: StateLimits) {
+        init(_ table: ValueTable?) {
+            let limits: StateLimits = .standard
             let totals: ValueTotals = limits.usage(of: table?.totals ?? .zero)
             keyCount = totals.count
             keyLimit = limits.keys
@@ -22,13 +23,13 @@ extension Values {
             byteLimit = limits.sessionBytes
         }
 
-        /// An empty session at the highest feature level.
-        package static let largest: Usage = Usage(nil, within: StateLimits(.current))
+        /// An empty session.
+        package static let largest: Usage = Usage(nil)
     }
 
     /// How full the session is, in this node's own state.
     public var usage: Usage {
-        get async { await Usage(table, within: node.stateLimits) }
+        get async { await Usage(table) }
     }
 
     /// Returns what a value of this size counts toward the limits.
@@ -48,23 +49,17 @@ package struct RoomUsage: Sendable {
 }
 
 extension Node {
-    /// The limits that a write meets; a node that is alone raises its room's level when it has to.
-    fileprivate var stateLimits: StateLimits {
-        let mayRise: Bool = levelStatus?.heldBackBy.isEmpty != false
-        return StateLimits(mayRise ? supportedLevel : driver.engine.room?.level ?? .base)
-    }
-
     package var usage: RoomUsage {
-        let limits: StateLimits = stateLimits
+        let limits: StateLimits = .standard
         let sessions: [RoomSession] = driver.engine.room?.sessions ?? []
         return RoomUsage(
             byteCount: limits.usage(of: sessions),
             byteLimit: limits.roomBytes,
-            emptySession: Values.Usage(nil, within: limits),
+            emptySession: Values.Usage(nil),
             sessions: sessions.filter { $0.values.count > 0 }.map {
                 (
                     $0.id, $0.id == .shared ? nil : $0.activity.identifier,
-                    Values.Usage($0.values, within: limits)
+                    Values.Usage($0.values)
                 )
             }
         )

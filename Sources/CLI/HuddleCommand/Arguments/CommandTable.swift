@@ -147,7 +147,6 @@ let commandTable: [CommandSpecification] = [
             ),
             .flag("--server", "be one of the room's servers, now and at later starts"),
             .flag("--no-server", "stop being a server"),
-            .value("--feature-level", "N", "keep the room open to Huddle 1.N"),
             .value("--name", "NAME", "set and remember the display name (default: user@host)"),
             .value(
                 "--join-file",

@@ -203,14 +203,8 @@ enum DoctorCommand {
                 Finding("versions", "the running node has version \(version)", .problem, fix: fix)
             )
         }
-        findings += (status.incompatible ?? []).map {
-            let message: String = "\($0.address) uses protocol version \($0.protocolVersion)"
-            return Finding(
-                "versions",
-                message,
-                .warning,
-                fix: "upgrade the older Huddle; any two 1.x versions work together"
-            )
+        findings += (status.incompatible ?? []).map(\.warning).map {
+            Finding("versions", $0.message, .warning, fix: $0.fix)
         }
         if let (message, fix) = status.room?.primaryWarning {
             findings.append(Finding("room", message, .warning, fix: fix))

@@ -17,16 +17,11 @@ enum StatusCommand {
                 + "\(node.fingerprint.printable.prefix(8))  UDP \(node.port)  "
                 + "pid \(node.pid)  up \(uptime(node.uptime))"
         ]
-        for peer in status.incompatible ?? [] {
-            lines.append(
-                "\(Style.yellow("warning")) \(peer.address.printable) uses protocol version "
-                    + "\(peer.protocolVersion); this node uses version "
-                    + "\(node.protocolVersion ?? 0)"
-            )
-        }
-        lines += (status.warnings + [status.room?.primaryWarning].compactMap(\.self)).map {
-            "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"
-        }
+        let mismatches: [(message: String, fix: String)] = status.incompatible?.map(\.warning) ?? []
+        lines += (mismatches + status.warnings + [status.room?.primaryWarning].compactMap(\.self))
+            .map {
+                "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"
+            }
         let notes: [String?] =
             [
                 status.damagedDatabase.map(Status.warning(damagedDatabase:)),
@@ -36,7 +31,6 @@ enum StatusCommand {
                 },
             ]
             + (node.waitingFor ?? []).map { "waiting for \($0)" }
-            + [status.room?.upgradeNote]
             + (status.storageNotes ?? []) + (status.keyChanges ?? []).map(\.message)
         for note in notes.compactMap(\.self) + (status.room?.usage?.warnings ?? []) {
             lines.append("\(Style.yellow("warning")) \(note.printable)")

@@ -81,10 +81,6 @@ enum UpCommand {
         configuration.servesClients = true
         configuration.remembersOffers = places.hasTransfers
         configuration.port = try invocation.number("--port", in: 0...UInt16.max) ?? 0
-        configuration.featureLevel = try invocation.number(
-            "--feature-level",
-            in: 0...FeatureLevel.current.number
-        )
         if invocation.has("--loopback") { configuration.reach = .loopback }
         if !invocation.has("--ephemeral") { configuration.useSQLite() }
         if invocation.has("--no-room"),
@@ -252,7 +248,7 @@ enum UpCommand {
 
 extension Failure {
     init(_ error: HuddleError) {
-        let isUsage = [.keyFile, .roomFile, .upgradeNeeded].contains(error.kind)
+        let isUsage = [.keyFile, .roomFile].contains(error.kind)
         self.init(
             error.kind.code,
             error.description,

@@ -11,7 +11,7 @@ import MeshWire
 /// is omitted, because a restart would then drop it.
 struct WantedNode {
     private static let flags: [String] = ["--ephemeral", "--loopback", "--no-notify"]
-    private static let singleValued: [String] = ["--at", "--metrics", "--feature-level", "--group"]
+    private static let singleValued: [String] = ["--at", "--metrics", "--group"]
 
     /// The options that hold only for one process; `status` reports those of the running one.
     let options: [String: [String]]

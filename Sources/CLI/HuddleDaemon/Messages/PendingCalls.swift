@@ -80,13 +80,6 @@ actor PendingCalls: LoopActor {
     }
 
     private func refusal(for client: Client) -> ControlFailure? {
-        guard node.assumeIsolated({ $0.mayUse(.one) }) else {
-            return ControlFailure(
-                "upgradeNeeded",
-                "calls need feature level 1, which requires Huddle 1.1 on all members",
-                hint: "run 'huddle status' to see who holds the room back"
-            )
-        }
         guard counts[ObjectIdentifier(client), default: 0] >= Self.limit else { return nil }
         return ControlFailure(
             "busy",

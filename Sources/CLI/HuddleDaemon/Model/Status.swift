@@ -16,8 +16,6 @@ package struct Status: Codable, Sendable {
         package let pid: Int32
         package let version: String
         package var protocolVersion: Int?
-        /// The highest feature level that it supports.
-        package var featureLevel: Int?
         /// In seconds.
         package let uptime: Int64
         package var isLoopback: Bool?
@@ -58,9 +56,6 @@ package struct Status: Codable, Sendable {
         package var isUnused: Bool?
         /// Tells rooms with the same name apart.
         package var id: String?
-        package var featureLevel: Int?
-        /// The members that keep the feature level from rising.
-        package var heldBackBy: [LaggingMember]?
         /// The voters that this side needs in order to be the primary one.
         package var waitsFor: MissingVoters?
         /// After this time, a side without a majority goes on.
@@ -68,23 +63,6 @@ package struct Status: Codable, Sendable {
         /// Present if no other member was ever in it.
         package var wasAlwaysAlone: Bool?
         package var usage: StateUsage?
-
-        /// Says who keeps the room from using the features of a later version, if anybody does.
-        package var upgradeNote: String? {
-            guard let heldBackBy, let featureLevel else { return nil }
-            let names: [String] = heldBackBy.map {
-                "\($0.name) (\($0.featureLevel == nil ? "offline" : "needs an upgrade"))"
-            }
-            return "the room is held at the features of Huddle 1.\(featureLevel) by "
-                + names.joined(separator: ", ")
-        }
-    }
-
-    package struct LaggingMember: Codable, Sendable {
-        package let name: String
-        package let fingerprint: String
-        /// The highest level that it supports; absent while it is out of reach.
-        package var featureLevel: Int?
     }
 
     package struct MissingVoters: Codable, Sendable {
@@ -125,6 +103,11 @@ package struct Status: Codable, Sendable {
     package struct Mismatch: Codable, Sendable {
         package let address: String
         package let protocolVersion: Int
+
+        package var warning: (message: String, fix: String) {
+            let cause: ProtocolMismatch = ProtocolMismatch(theirs: protocolVersion)
+            return ("\(address) \(cause.description)", cause.remedy)
+        }
     }
 
     package let node: Process
@@ -157,13 +140,10 @@ package struct Status: Codable, Sendable {
     package var slowSubscribers: [SlowSubscriber]?
     /// How the paths begin of a stored room with other members, which a new room of its name has replaced.
     package var replacedRoom: String?
-    /// The version that the node's room needs, such as "1.2", if this one is too old for it.
-    package var requiredVersion: String?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {
         let candidates: [(message: String, fix: String)?] = [
-            requiredVersion.map(Self.upgradeWarning),
             storeFailure.map(Self.warning(storeFailure:)),
             replacedRoom.map(Self.warning(replacedRoom:)),
             isStale == true ? Self.staleWarning : nil,
@@ -196,14 +176,6 @@ package struct Status: Codable, Sendable {
         (
             "this room has replaced a stored room of the same name that has other members, so both grant the same locks",
             "to go back, run 'huddle leave', 'huddle down' and 'huddle up --resume --room NAME'; to keep this room, delete \(stem).*"
-        )
-    }
-
-    package static func upgradeWarning(_ requiredVersion: String) -> (message: String, fix: String)
-    {
-        (
-            "this version is too old for the room, which needs Huddle \(requiredVersion) or later",
-            "upgrade Huddle on this machine, and start the node again"
         )
     }
 

@@ -55,7 +55,6 @@ struct StatusService: Sendable {
                 pid: ProcessInfo.processInfo.processIdentifier,
                 version: configuration.version,
                 protocolVersion: Int(MessageType.version),
-                featureLevel: Int(node.supportedLevel.number),
                 uptime: (node.instant - started).components.seconds,
                 isLoopback: node.configuration.reach == .loopback,
                 interfaces: node.configuration.interfaces?.sorted(),
@@ -85,8 +84,7 @@ struct StatusService: Sendable {
             leftRoom: rooms.leftRoom,
             offers: files.waitingOffers(),
             slowSubscribers: slow.isEmpty ? nil : slow,
-            replacedRoom: node.replacedRoomFiles,
-            requiredVersion: node.requiredLevel?.version
+            replacedRoom: node.replacedRoomFiles
         )
     }
 
@@ -137,14 +135,6 @@ struct StatusService: Sendable {
         let leader: String? = view?.leader?.fingerprint
         let listed: [Status.Member] = members.filter { $0.fingerprint == leader }
         let isLeaderAway: Bool = !listed.isEmpty && !listed.contains(where: \.isPresent)
-        let levels: LevelStatus? = await node.levelStatus
-        let lagging: [Status.LaggingMember] = (levels?.heldBackBy ?? []).map {
-            Status.LaggingMember(
-                name: directory.name(of: $0.node),
-                fingerprint: $0.node.fingerprint,
-                featureLevel: $0.supported.map { Int($0.number) }
-            )
-        }
         let waitsFor: Status.MissingVoters? = await node.missingQuorum.map {
             Status.MissingVoters(
                 count: $0.count,
@@ -168,8 +158,6 @@ struct StatusService: Sendable {
             members: members,
             isUnused: rooms.isRoomUnused() ? true : nil,
             id: node.publicRoomID(),
-            featureLevel: levels.map { Int($0.level.number) },
-            heldBackBy: lagging.isEmpty ? nil : lagging,
             waitsFor: waitsFor,
             survivorMilliseconds: room.policy.survivorMilliseconds,
             wasAlwaysAlone: node.wasAlwaysAlone ? true : nil,

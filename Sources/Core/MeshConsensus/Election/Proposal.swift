@@ -157,9 +157,9 @@ struct Proposal: Sendable {
         let excess: Int = required.count - (ConsensusLimits.requiredConfigurations - 1)
         // The committed configuration comes first, and stays.
         if excess > 0 { required.removeSubrange(1...excess) }
-        let servers: ServerElection? = electServers(after: required.last, context)
+        let servers: ServerElection = electServers(after: required.last, context)
         let isPrimary: Bool =
-            force != .fork && servers?.hasQuorum != false
+            force != .fork && servers.hasQuorum
             && (members.contains(where: \.process.isDurable)
                 || !required.contains(where: \.isDurable))
             && isMet(required, by: promises.tags, context)
@@ -171,16 +171,11 @@ struct Proposal: Sendable {
         let isOverruled: Bool =
             force == .primary || old?.primary == true && old?.forced == true
             || required.contains(where: \.isForced)
-        var ranked: [Member] = rankedMembers(joining: start)
+        let seniority: Seniority = Seniority(after: old)
+        let ranked: [Member] = seniority.ranked(rankedMembers(joining: start))
         var reservations: Reservations = .none
-        if isPrimary, let servers, servers.hasServers {
-            reservations.absentServers = servers.absent
-        }
-        if context.level >= .one {
-            let seniority: Seniority = Seniority(after: old)
-            ranked = seniority.ranked(ranked)
-            reservations.ranks = seniority.reserved(without: ranked, retired: context.retired)
-        }
+        if isPrimary, servers.hasServers { reservations.absentServers = servers.absent }
+        reservations.ranks = seniority.reserved(without: ranked, retired: context.retired)
         let view: View = View(
             epoch: epoch,
             members: ranked,
@@ -202,13 +197,11 @@ struct Proposal: Sendable {
         return install
     }
 
-    /// Returns `nil` while a member may be too old to know of servers.
     private func electServers(
         after last: PrimaryConfiguration?,
         _ context: Context
-    ) -> ServerElection? {
+    ) -> ServerElection {
         let former: [UInt64] = last?.hasServers == true ? last?.tags ?? [] : []
-        guard !former.isEmpty || context.level >= .one else { return nil }
         let resigned: [ProcessID] = outside.filter { process in
             promises[process.tag].map { $0.ability != Member.serverAbility } == true
         }

@@ -47,7 +47,7 @@ struct MembershipManager: Sendable {
             return view.absentServers.contains(where: context.retired.contains)
         }
         // Servers outrank all others.
-        return view.primary && view.members[0].isServer && context.level >= .one
+        return view.primary && view.members[0].isServer
     }
 
     /// Returns whether the rate limit allows a view change that no failure forces.

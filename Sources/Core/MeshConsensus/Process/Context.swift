@@ -36,8 +36,6 @@ struct Context: Sendable {
     }
 
     var view: View? { log.view }
-    /// The level whose rules a new view follows, also if the disk has lost the entry that raised it.
-    var level: FeatureLevel { max(log.level, configuration.knownLevel) }
     /// This process's place in the view's rank order.
     var rank: Int { view?.rank(of: me.tag) ?? 0 }
     /// This process as a view lists it for the first time.

@@ -36,8 +36,6 @@ struct ReplicatedLog: Sendable {
     private(set) var isStale: Bool = false
     /// The promise on the disk at the restart, until this process is in a primary view.
     private var recoveredPromise: Epoch?
-    /// The level that the entries have needed so far, committed or not.
-    private var entryLevel: FeatureLevel = .base
     /// The entry after which a joiner needs the log, once it has fetched a large snapshot.
     var servedIndex: UInt64?
     private var discards: DiscardTracker = DiscardTracker()
@@ -68,9 +66,6 @@ struct ReplicatedLog: Sendable {
     /// Whether the view went on without a majority after a timeout, and so is a branch to be merged.
     var isForcedBranch: Bool { view?.forced == true && view?.primary == false }
     var needsMajority: Bool { policy.isMajority && !isForcedBranch }
-
-    /// The highest feature level that the log shows; its view may be ahead of the applied state.
-    var level: FeatureLevel { max(replica.machine.level, view?.level ?? .base, entryLevel) }
 
     // Testing `displayed` first avoids copying a whole replica.
     var showsLostBranch: Bool { displayed != nil }
@@ -150,16 +145,10 @@ struct ReplicatedLog: Sendable {
         promised = epoch
     }
 
-    mutating func append(_ entry: Entry) {
-        entryLevel = max(entryLevel, entry.level)
-        chain.append(entry, digest: digest)
-    }
+    mutating func append(_ entry: Entry) { chain.append(entry, digest: digest) }
 
     /// Appends entries that were staged behind this log's head.
-    mutating func append(contentsOf other: Log) {
-        entryLevel = other.entries.reduce(entryLevel) { max($0, $1.level) }
-        chain.append(contentsOf: other)
-    }
+    mutating func append(contentsOf other: Log) { chain.append(contentsOf: other) }
 
     /// Appends a leader's new entry, whose signature was verified, and returns its position.
     @discardableResult mutating func sequence(_ body: EntryBody) -> Position {

@@ -71,13 +71,13 @@ struct RequestTracker: Sendable {
         return ticket
     }
 
-    /// Signs the commands that lack a signature, with one for each batch if the room's level allows that.
+    /// Signs the commands that lack a signature, with one for each batch.
     mutating func sign(_ context: Context) {
         guard exchange(&hasUnsigned, with: false) else { return }
         guard let signing = context.signing else {
             preconditionFailure("a command needs a signature")
         }
-        let limit: Int = context.log.replica.machine.level >= .one ? BatchProof.batchLimit : 1
+        let limit: Int = BatchProof.batchLimit
         let unsigned: [Int] = writes.indices.filter { writes[$0].command.signature.isEmpty }
         for start in stride(from: 0, to: unsigned.count, by: limit) {
             let batch: ArraySlice<Int> = unsigned[start...].prefix(limit)
@@ -126,13 +126,6 @@ struct RequestTracker: Sendable {
 
     mutating func didInstallView(_ context: Context) {
         retryGuard.didInstallView(newestPending: writes.last?.command.sequence, context)
-        // The leader of a branch that has missed the rise of the level takes no batches.
-        for index in writes.indices
-        where writes[index].command.proof != nil && context.log.replica.machine.level == .base {
-            writes[index].command.signature = []
-            writes[index].command.proof = nil
-            hasUnsigned = true
-        }
     }
 
     /// Fails the commands that may have run, and whose results the room has dropped.

@@ -209,7 +209,6 @@ struct Sequencer: Sendable {
 
     private func refusal(of command: Command, _ context: Context) -> Message.Reply.Status? {
         if command.level == .durable, context.view?.isDurable == false { return .noStore }
-        if command.proof != nil, context.level == .base { return .busy }
         if command.requiresPrimary {
             guard context.isPrimary else { return .notPrimary }
             let unapplied: Int = Int(context.log.head - context.log.replica.applied.index)

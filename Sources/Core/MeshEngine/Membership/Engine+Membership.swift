@@ -38,9 +38,6 @@ extension Engine {
         now: Instant
     ) {
         guard prepareEntry(request, as: state?.kind) else { return }
-        guard record.level <= configuration.features.level else {
-            return events.append(.joinFailed(request, .outdated(needs: record.level)))
-        }
         openRoom(record, on: .resume(request), now: now)
         dialMembers(of: record, now: now)
         if let state {
@@ -167,7 +164,6 @@ extension Engine {
         on input: RoomLifecycle.Input,
         now: Instant
     ) {
-        endpoint.require(record.level, now: now)
         endpoint.setRoom(record.secret, now: now)
         endpoint.setRoster([], isOpen: false, now: now)
         let opened: RoomRuntime = RoomRuntime(
@@ -207,7 +203,6 @@ extension Engine {
         endpoint.closeInvites(now: now)
         endpoint.closeAll(reason: .leaving, now: now)
         endpoint.setRoom(nil, now: now)
-        endpoint.require(.base, now: now)
         discovery.setRoom(nil, now: now)
         contacts.removeAll()
         recordDue = nil

@@ -37,8 +37,6 @@ struct RoomLifecycle: Sendable {
         case timeout(progressAt: Instant)
         /// The node cannot enter; `nil` if nobody has given a reason.
         case failed(AdmissionFailure?)
-        /// A handshake has shown that the room needs a later version.
-        case outdated(needs: FeatureLevel)
         case leave(RequestID)
         case ended(RoomExit, isUnconfirmed: Bool)
     }
@@ -156,8 +154,6 @@ struct RoomLifecycle: Sendable {
             return enter(.entering(request, deadline: now + admissionTimeout, approach))
         case (.searching(let request), .failed(let failure?)):
             return fail(request, failure, after: .abandonSearch)
-        case (.searching(let request), .outdated(let level)):
-            return fail(request, .outdated(needs: level), after: .abandonSearch)
         case (.searching(let joining), .leave(let request)):
             return enter(
                 .outside,
@@ -190,7 +186,6 @@ struct RoomLifecycle: Sendable {
 
         case (.member, .leave(let request)):
             return enter(.leaving(request), .flushMessages, .leaveView)
-        case (.member, .outdated(let level)): return end(.outdated(needs: level))
         case (.member, .ended(let exit, let isUnconfirmed)):
             return end(exit, isUnconfirmed: isUnconfirmed)
 
@@ -218,15 +213,8 @@ struct RoomLifecycle: Sendable {
             return fail(request, failure ?? exitCause.admissionFailure, after: .closeRoom)
         case .leave(let leaving):
             return enter(.leaving(leaving), .emit(.joinFailed(request, .notFound)), .leaveView)
-        case .outdated(let level):
-            return transition(on: .ended(.outdated(needs: level), isUnconfirmed: false), now: now)
         case .ended(let exit, let isUnconfirmed):
-            let failure: AdmissionFailure =
-                switch exit {
-                case .evicted: .evicted
-                case .outdated(let level): .outdated(needs: level)
-                default: exitCause.admissionFailure
-                }
+            let failure: AdmissionFailure = exit == .evicted ? .evicted : exitCause.admissionFailure
             return [.emit(.joinFailed(request, failure))] + end(exit, isUnconfirmed: isUnconfirmed)
         case .search, .create, .resume, .reenter, .granted, .listed, .listedAsTemporary, .connected,
             .timeout:

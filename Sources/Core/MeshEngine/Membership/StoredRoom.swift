@@ -4,9 +4,8 @@ package import MeshWire
 
 /// What a node keeps of a room on its disk, and the rules for keeping, forgetting and resuming it.
 ///
-/// Nodes and the simulator share these rules. Whatever becomes of a membership, the room's removals and
-/// its feature level are kept. No other member may know of a removal, which must hold if this node
-/// returns; and a version that is too old must not open the room's database.
+/// Nodes and the simulator share these rules. Whatever becomes of a membership, the room's removals are
+/// kept. No other member may know of a removal, which must hold if this node returns.
 package struct StoredRoom: Sendable {
     package enum Standing: Sendable {
         case member
@@ -62,14 +61,13 @@ package struct StoredRoom: Sendable {
 
     /// Returns the room without its secret, its addresses and its policy.
     package func afterLeaving(overwritingWith source: inout some SecretSource) -> StoredRoom {
-        var blank: RoomRecord = RoomRecord(
+        let blank: RoomRecord = RoomRecord(
             secret: RoomSecret(room: record.secret.room, counter: 0, secret: source.secret()),
             name: record.name,
             addresses: [],
             // The file cannot omit a policy.
             policy: .available
         )
-        blank.level = record.level
         let next: StoredRoom = StoredRoom(
             former: blank,
             encodedRemovals: afterRemoval().encodedRemovals

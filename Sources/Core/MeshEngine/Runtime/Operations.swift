@@ -24,8 +24,6 @@ struct Operations: Sendable {
     /// Every command up to this one has its answer.
     var acknowledgedUpTo: UInt64 { (unanswered.first ?? nextSequence) - 1 }
 
-    var isIdle: Bool { unanswered.isEmpty }
-
     func isAnswered(_ sequence: UInt64) -> Bool { !unanswered.contains(sequence) }
 
     /// Notes that the command `sequence` was taken under `ticket`.

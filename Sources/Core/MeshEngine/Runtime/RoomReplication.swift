@@ -1,6 +1,6 @@
 package import MeshConsensus
 import MeshCrypto
-package import MeshSession
+import MeshSession
 package import MeshWire
 
 // Binds the generic consensus to a room's state and to this project's cryptography.
@@ -17,7 +17,6 @@ extension Consensus where Machine == RoomState {
         let room: RoomID = record.secret.room
         var settings: ConsensusConfiguration = ConsensusConfiguration(room: room)
         settings.policy = record.policy
-        settings.knownLevel = record.level
         settings.paces = CommandType.paces
         settings.verifiesOwnCommands = false
         settings.retention = configuration.retention
@@ -28,7 +27,7 @@ extension Consensus where Machine == RoomState {
             process: process,
             // A node with a disk outranks the others, whose views could not outlast them.
             ability: !process.isDurable ? 128 : configuration.isServer ? Member.serverAbility : 192,
-            machine: .empty(configuration.retention, features: configuration.features),
+            machine: .empty(configuration.retention),
             digest: { Hash.digest(.entry, $0) },
             verify: { command in
                 let root: Digest? = command.proof?.root(for: command) { Hash.digest(.entry, $0) }
@@ -77,10 +76,9 @@ extension RoomState {
     /// The state of a room that was just founded.
     static var empty: RoomState { empty(.standard) }
 
-    static func empty(_ retention: RetentionLimits, features: FeatureSet = .current) -> RoomState {
+    static func empty(_ retention: RetentionLimits) -> RoomState {
         RoomState(
             retention: retention,
-            features: features,
             digest: { Hash.digest(.participant, $0) },
             pageDigest: { Hash.digest(.snapshot, $0) }
         )
@@ -91,13 +89,12 @@ extension RecoveredState {
     /// Decodes a room's state; returns `nil` for a store that was never written.
     package init?(
         room stored: StoredState,
-        retention: RetentionLimits = .standard,
-        features: FeatureSet = .current
+        retention: RetentionLimits = .standard
     ) throws(WireError) {
         guard stored != StoredState() else { return nil }
         try self.init(
             stored,
-            machine: RoomState.empty(retention, features: features),
+            machine: RoomState.empty(retention),
             digest: { Hash.digest(.entry, $0) }
         )
     }

@@ -20,8 +20,6 @@ final class RoomRuntime {
     private var base: RoomRecord
     private var observer: RoomObserver = RoomObserver(seen: .empty)
     private var operations: Operations = Operations()
-    private var levels: LevelTracker
-    private var growth: ExpectedGrowth = ExpectedGrowth()
     private var leases: Leases = Leases()
     private var upkeep: Upkeep = Upkeep()
 
@@ -34,16 +32,10 @@ final class RoomRuntime {
         seed: UInt64,
         now: Instant
     ) {
-        assert(record.level <= configuration.features.level, "an outdated node stays outside")
         self.process = process
         self.identity = identity
         self.configuration = configuration
         base = record
-        levels = LevelTracker(
-            of: process,
-            supported: configuration.features.level,
-            at: record.level
-        )
         consensus = Consensus(
             of: record,
             process: process,
@@ -86,7 +78,6 @@ final class RoomRuntime {
         record.roster = roster
         record.secret = roster?.secret ?? base.secret
         if consensus.genesis != nil { record.policy = consensus.policy }
-        record.level = levels.required
         record.isTemporary = process.kind == .temporary
         return record
     }
@@ -204,7 +195,7 @@ final class RoomRuntime {
         now: Instant
     ) -> SubmitFailure? {
         let record: MeshConsensus.Command = MeshConsensus.Command(
-            type: configuration.features.type(of: command.type),
+            type: command.type.rawValue,
             level: needsDisk(command, in: session) ? .durable : level,
             requiresPrimary: command.demandsPrimary,
             origin: Origin(process),
@@ -241,65 +232,9 @@ final class RoomRuntime {
             .appendCommands:
             return session.lifetime == .stored
                 || session.participants.contains(where: \.process.isDurable)
-        case .append, .acceptMove: return session.lifetime == .stored && observer.seen.level >= .one
+        case .append, .acceptMove: return session.lifetime == .stored
         default: return false
         }
-    }
-
-    // MARK: Feature levels
-
-    /// The level of ``state``.
-    var level: FeatureLevel { observer.seen.level }
-
-    /// The level that this node demands of its peers.
-    var requiredLevel: FeatureLevel { levels.required }
-
-    /// The level of the log, if it exceeds the required one.
-    var unadoptedLevel: FeatureLevel? {
-        let logged: FeatureLevel = consensus.level
-        return logged > levels.required ? logged : nil
-    }
-
-    func adopt(_ level: FeatureLevel) { levels.require(level) }
-
-    func levelStatus(roster: Roster, links: [Link]) -> LevelStatus? {
-        consensus.view.map { levels.status(in: $0, roster: roster, links: links) }
-    }
-
-    func noteRosterDigest(_ digest: Digest, of peer: NodeID) {
-        if let epoch = consensus.view?.epoch { levels.note(roster: digest, of: peer, in: epoch) }
-    }
-
-    /// As leader, proposes the highest level that all members support.
-    ///
-    /// A node that is alone waits until a command `isWaiting` for it, so that an older guest can still join.
-    func raiseLevel(isWaiting: Bool, roster: Roster, links: [Link], now: Instant) {
-        guard consensus.role == .leader, consensus.isUsable, let view = consensus.view,
-            view.members.count > 1 || isWaiting,
-            let next = levels.next(after: level, in: view, roster: roster, links: links),
-            sequence(.raiseLevel(next, view: view.epoch), session: .zero, for: nil, now: now) == nil
-        else { return }
-        levels.didPropose(next, in: view.epoch)
-    }
-
-    /// Returns whether a command that is about to be submitted may need the limits of level 1.
-    func mayOutgrowLevel(_ command: RoomCommand, in session: SessionID) -> Bool {
-        level == .base
-            && growth.add(command, to: session, of: observer.seen, isIdle: operations.isIdle)
-    }
-
-    /// Returns whether the log has this level, or will have it before this process's next command.
-    func hasOrProposes(_ needed: FeatureLevel) -> Bool {
-        needed <= level || consensus.view.map { needed <= levels.proposed(in: $0.epoch) } == true
-    }
-
-    /// Returns the leader if it needs this node's roster digest now in order to raise the level.
-    func leaderAwaitingDigest(_ digest: Digest, links: [Link], now: Instant) -> NodeID? {
-        guard consensus.role == .member, let view = consensus.view, let leader = view.leader,
-            links.allSatisfy({ $0.supportedLevel > level }),
-            levels.shouldReport(roster: digest, in: view.epoch, now: now)
-        else { return nil }
-        return leader.nodeID
     }
 
     // MARK: Leases
@@ -332,8 +267,16 @@ final class RoomRuntime {
 
     func isLeaseReviewDue(now: Instant) -> Bool { leases.deadline ?? .distantFuture <= now }
 
-    /// Submits what the locks and ephemeral values need now, and `others`; returns the locks' events.
-    func reviewLeases(adding others: [Correction], now: Instant) -> [Event] {
+    /// The commands that keep a node from hosting the sessions that it has joined only for its clients.
+    private var hostRefusals: [Correction] {
+        guard configuration.declinesHosting else { return [] }
+        return observer.seen.sessions
+            .filter { $0.participant(of: process)?.declinesHosting == false }
+            .map { Correction(.declineHosting, in: $0.id) }
+    }
+
+    /// Submits what the locks and ephemeral values need now; returns the locks' events.
+    func reviewLeases(now: Instant) -> [Event] {
         let status: Leases.Status = Leases.Status(
             process: process,
             primaryView: isUsable && consensus.isPrimary ? consensus.view?.epoch : nil,
@@ -343,7 +286,7 @@ final class RoomRuntime {
         let review: LockClient.Review = leases.review(
             observer.seen,
             status,
-            adding: others + upkeep.expiries(in: observer.seen, isLeader: status.isLeader),
+            adding: hostRefusals + upkeep.expiries(in: observer.seen),
             now: now
         )
         for correction in review.corrections {

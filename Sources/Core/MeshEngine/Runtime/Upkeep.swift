@@ -31,8 +31,8 @@ struct Upkeep: Sendable {
     }
 
     /// Returns the commands that spare senders the wait for programs which cannot come back.
-    func expiries(in room: RoomState, isLeader: Bool) -> [Correction] {
-        guard !exitedPrograms.isEmpty, isLeader || room.level >= .one else { return [] }
+    func expiries(in room: RoomState) -> [Correction] {
+        guard !exitedPrograms.isEmpty else { return [] }
         return room.away.filter { exitedPrograms.contains($0.participant.process) }
             .map { Correction(.expire($0.participant.id), in: $0.session) }
     }

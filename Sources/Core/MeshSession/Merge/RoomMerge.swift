@@ -19,8 +19,7 @@ struct RoomMerge: MergePlanner {
     private let losingEpoch: Epoch
     private let winners: [ProcessID]
     private let commands: [LosingBranch.BranchCommand]
-    /// Those of the merged room, which has the higher of both levels.
-    private let limits: StateLimits
+    private let limits: StateLimits = .standard
     private let revisions: RevisionComparison
     private(set) var patch = RoomPatch()
     private var tables: TableMerge
@@ -36,9 +35,7 @@ struct RoomMerge: MergePlanner {
         winners = branch.winners
         commands = branch.commands
         revisions = RevisionComparison(history: branch.history)
-        let level: FeatureLevel = max(ours.level, theirs.level)
-        limits = StateLimits(level)
-        tables = TableMerge(branch, level: level, paging: ours.paging)
+        tables = TableMerge(branch, paging: ours.paging)
         mergeProfiles()
         mergeSessions()
         let attached: Int = patch.sessions.flatMap(\.added).reduce(0) { $0 + $1.entry.byteCount }
@@ -50,10 +47,7 @@ struct RoomMerge: MergePlanner {
         tables.finish(&patch)
         patch.sessions.removeAll(where: \.isEmpty)
         mergeConflicts()
-        var plan: MergePlan = MergePlan(
-            outcomes: outcomes(of: commands),
-            patch: (theirs.level > ours.level ? theirs.level.prefix : []) + patch.encoded
-        )
+        var plan: MergePlan = MergePlan(outcomes: outcomes(of: commands), patch: patch.encoded)
         plan.pages = patch.tables.flatMap(\.values.pages)
         return plan
     }
@@ -365,7 +359,8 @@ struct RoomMerge: MergePlanner {
             {
                 return .applied
             }
-            guard let command = read[place] else { return .superseded }
+            // Nor had bytes that are no command.
+            guard let command = read[place] else { return .applied }
             let session = record.command.session
             if let key = command.valueKey {
                 let slot = ValueSlot(session, key)
@@ -392,7 +387,7 @@ struct RoomMerge: MergePlanner {
     private func outcome(of command: RoomCommand, in session: SessionID) -> MergeOutcome {
         switch command {
         case .setProfile, .join, .leave, .remove, .requestState, .acknowledgeConflict,
-            .removeAttachment, .removeAttachments, .refuseMove, .rejectMove, .raiseLevel,
+            .removeAttachment, .removeAttachments, .refuseMove, .rejectMove,
             .declineHosting, .saveSnapshot:
             return .applied
         case .playback:

@@ -16,7 +16,7 @@ import MeshWire
 ///              removed: attachment 16 …   added: record as in a snapshot …
 /// conflicts: as in a snapshot …        settled: session 16 · subject u8 · text key …
 /// unlisted u32
-/// replays, from level 1 and unless there are none:  session 16 · replay (see LogReplay) …
+/// replays, unless there are none:  session 16 · replay (see LogReplay) …
 /// ```
 struct RoomPatch: Hashable, Sendable {
     struct Profile: Hashable, Sendable {
@@ -130,9 +130,7 @@ extension RoomPatch {
         guard !bytes.isEmpty else { return }
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
-        guard version == 1 || version == 2 && room.level >= .one else {
-            throw .unknownType(version, at: 0)
-        }
+        guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         var pages: ArraySlice<ValuePage> = room.staged.pages[...]
         if version == 2 { tables = try PagedTable.readList(&reader, pages: &pages) }
         for _ in 0..<(try reader.readCount(limit: SessionLimits.members)) {

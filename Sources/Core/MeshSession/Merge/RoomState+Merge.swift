@@ -10,7 +10,7 @@ extension RoomState {
     }
 
     package func planner(for branch: LosingBranch) -> any MergePlanner {
-        guard upgradeNeeded == nil, let theirs = branch.state as? RoomState else {
+        guard let theirs = branch.state as? RoomState else {
             let outcomes = branch.commands.map { _ in MergeOutcome.superseded }
             return MergePlan(outcomes: outcomes, patch: [])
         }
@@ -25,10 +25,7 @@ extension RoomState {
     /// Takes over what ``plan(_:)`` made.
     package mutating func merge(_ bytes: [UInt8], buried: [UInt64], at position: Position) {
         begin(at: position)
-        guard upgradeNeeded == nil else { return }
-        let losingLevel: FeatureLevel = FeatureLevel(prefixOf: bytes.raw)
-        raiseLevel(to: losingLevel)
-        let body: [UInt8] = Array(bytes.dropFirst(losingLevel.prefix.count))
+        let body: [UInt8] = rules < .current ? replayFormer(patch: bytes) : bytes
         // Bytes that are no patch change nothing, alike everywhere.
         let patch: RoomPatch = (try? RoomPatch(decoding: body, for: self)) ?? RoomPatch()
         staged = StagedPages()

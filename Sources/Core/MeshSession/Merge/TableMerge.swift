@@ -15,10 +15,8 @@ struct TableMerge: Sendable {
 
     private(set) var rules: ValueMerge
     private let hasBase: Bool
-    private let limits: StateLimits
+    private let limits: StateLimits = .standard
     private let paging: Paging
-    /// At level 0, a merge takes one step and has no pages.
-    private let isPaged: Bool
     private var walks: [(keys: ValueDifference, purpose: Purpose)] = []
     private var tables: [TableChanges] = []
     private var brought: [SessionID] = []
@@ -27,12 +25,10 @@ struct TableMerge: Sendable {
     /// The bytes that the room has left.
     var space: Int = 0
 
-    init(_ branch: LosingBranch, level: FeatureLevel, paging: Paging) {
+    init(_ branch: LosingBranch, paging: Paging) {
         rules = ValueMerge(branch)
         hasBase = branch.base is RoomState
-        limits = StateLimits(level)
         self.paging = paging
-        isPaged = level >= .one
     }
 
     // MARK: Tasks
@@ -77,7 +73,7 @@ struct TableMerge: Sendable {
 
     /// Returns whether all tasks are done.
     mutating func advance() -> Bool {
-        var budget: MergeBudget = MergeBudget(keys: isPaged ? paging.mergeStepKeys : .max)
+        var budget: MergeBudget = MergeBudget(keys: paging.mergeStepKeys)
         guard compare(&budget), fit(&budget) else { return false }
         let paged: [SessionID] = paged ?? choosePaged()
         self.paged = paged
@@ -138,7 +134,7 @@ struct TableMerge: Sendable {
     }
 
     private func choosePaged() -> [SessionID] {
-        var inlineBytes: Int = isPaged ? paging.patchBytes : .max
+        var inlineBytes: Int = paging.patchBytes
         return tables.filter { changes in
             let size: Int =
                 brought.contains(changes.session) ? changes.table.byteCount : changes.byteCount

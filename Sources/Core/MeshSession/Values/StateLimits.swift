@@ -1,6 +1,6 @@
-package import MeshWire
+import MeshWire
 
-/// How much a room may hold at a feature level.
+/// How much a room may hold.
 package struct StateLimits: Hashable, Sendable {
     /// The keys of a session, and the bytes that they cost with their values.
     package let keys: Int
@@ -8,17 +8,16 @@ package struct StateLimits: Hashable, Sendable {
     /// The bytes of all sessions.
     package let roomBytes: Int
     /// The ephemeral values of a session that do not count, so that a full store does not block presence.
-    private let reservedKeys: Int
-    private let reservedBytes: Int
+    let reservedKeys: Int
+    let reservedBytes: Int
 
-    package init(_ level: FeatureLevel) {
-        let isLarge: Bool = level >= .one
-        keys = isLarge ? 100_000 : Limits.valueKeys
-        sessionBytes = isLarge ? 32 << 20 : Limits.sessionValueBytes
-        roomBytes = isLarge ? 64 << 20 : SessionLimits.stateBytes
-        reservedKeys = isLarge ? 1024 : 0
-        reservedBytes = isLarge ? 1 << 20 : 0
-    }
+    package static let standard: StateLimits = StateLimits(
+        keys: Limits.valueKeys,
+        sessionBytes: Limits.sessionValueBytes,
+        roomBytes: 64 << 20,
+        reservedKeys: 1024,
+        reservedBytes: 1 << 20
+    )
 
     /// The most values of a session, with the reserve.
     var valueCount: Int { keys + reservedKeys }

@@ -2,8 +2,8 @@ import MeshWire
 
 /// One part of ``RoomCommand/edit(_:)``: a key's new value, or `nil` to delete it.
 package struct ValueEdit: Hashable, Sendable {
-    /// The most edits of a command: enough to delete all keys of a session at level 0, and write as many others.
-    package static let countLimit: Int = 2 * Limits.valueKeys
+    /// The most edits of a command.
+    package static let countLimit: Int = 2048
 
     package let key: String
     package let value: [UInt8]?

@@ -4,8 +4,8 @@ import MeshWire
 /// The values of a session, sorted by the bytes of their keys.
 ///
 /// Keys are compared as bytes: Unicode's tables grow from version to version and may not decide
-/// what is replicated. The values are kept in immutable pages, which copies of a table share. From
-/// feature level 1 on, equal histories give equal pages, so replicas and branches share them too.
+/// what is replicated. The values are kept in immutable pages, which copies of a table share.
+/// Equal histories give equal pages, so replicas and branches share them too.
 package struct ValueTable: Hashable, Sendable {
     /// One key and its value.
     package struct Entry: Hashable, Sendable {

@@ -35,7 +35,7 @@ package struct Endpoint: ~Copyable {
             hardwareAES && !configuration.prefersChaCha ? best.required : []
         let node = LocalNode(
             identity: identity,
-            capabilities: capabilities.with(supported: configuration.supportedLevel, room: .base),
+            capabilities: capabilities,
             incarnation: incarnation
         )
         process = Self.process(identity.nodeID, incarnation)
@@ -230,17 +230,6 @@ package struct Endpoint: ~Copyable {
         context.admission.credential = credential
         responder.releaseHeld(now: now)
         dialer.releaseHeld(now: now)
-    }
-
-    /// Sets the feature level that every peer must support, and ends the connections of those that do not.
-    package mutating func require(_ level: FeatureLevel, now: Instant) {
-        context.node.capabilities = context.node.capabilities.with(
-            supported: context.configuration.supportedLevel,
-            room: level
-        )
-        for peer in table.all where peer.allKeys.contains(where: { $0.supportedLevel < level }) {
-            table.close(peer, .incompatible, now: now)
-        }
     }
 
     /// Keeps the identity and the room's keys out of swap, and returns whether all keys are locked.

@@ -1,5 +1,5 @@
 package import MeshCrypto
-package import MeshWire
+import MeshWire
 
 /// The limits and times of an endpoint's handshakes and keys.
 ///
@@ -75,8 +75,6 @@ package struct EndpointConfiguration: Sendable {
     package var prefersChaCha = false
     /// Whether AEGIS-256 is offered along with AES; only a driver whose libsodium has it may set this.
     package var offersAEGIS: Bool = false
-    /// The highest feature level that this process supports.
-    package var supportedLevel: FeatureLevel = .current
 
     package init() {}
 }

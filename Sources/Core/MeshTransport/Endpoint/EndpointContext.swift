@@ -51,17 +51,6 @@ final class EndpointContext {
         return condition
     }
 
-    /// Returns whether each side supports the feature level of the other's room.
-    ///
-    /// If this process does not, that is reported, provided that the peer `isMember` of that room.
-    func agreeOnLevels(with peer: Capabilities, isMember: Bool) -> Bool {
-        guard peer.roomLevel <= configuration.supportedLevel else {
-            if isMember { events.append(.outdated(needs: peer.roomLevel)) }
-            return false
-        }
-        return peer.supportedLevel >= node.capabilities.roomLevel
-    }
-
     /// Passes a parsed message on, and counts a malformed one.
     func parsed<Message>(_ message: Message?) -> Message? {
         check(message != nil, or: \.malformed) ? message : nil

@@ -69,8 +69,6 @@ package struct PeerConnection: Hashable, Sendable {
     package var peer: NodeID
     /// Which of its lives.
     package var incarnation: UInt64
-    /// The highest feature level that it supports.
-    package var supportedLevel: FeatureLevel
     /// By which right it connected.
     package var mode: HandshakeMode
     /// Where it is.
@@ -137,8 +135,6 @@ package struct PeerMessage: Sendable {
 package enum EndpointEvent: Sendable {
     /// A peer proved itself; from now on the lanes to it are open.
     indirect case connected(PeerConnection)
-    /// A connected peer has finished another handshake. Its own end may report that as `connected`.
-    case rekeyed(NodeID)
     /// A peer is gone; what was sent to it has ended before this event.
     case disconnected(peer: NodeID, incarnation: UInt64, reason: DisconnectReason)
     /// Packets to a connected peer take another path.
@@ -157,8 +153,6 @@ package enum EndpointEvent: Sendable {
     case dialFailed(DialID, JoinFailure)
     /// The member at an address may have missed this node's admission.
     case unlisted(at: SocketAddress)
-    /// A member or an inviter is in a room whose feature level this process does not support.
-    case outdated(needs: FeatureLevel)
     /// Something happened on the lanes of a peer.
     case connection(NodeID, ConnectionEvent)
     /// A peer broke the protocol; `disconnected` follows.

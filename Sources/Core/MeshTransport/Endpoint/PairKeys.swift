@@ -10,8 +10,6 @@ final class PairKeys {
     let peer: NodeID
     /// Which of its lives.
     let incarnation: UInt64
-    /// The highest feature level that the peer supports.
-    let supportedLevel: FeatureLevel
     /// By which right the handshake went.
     let mode: HandshakeMode
     /// Which end of the handshake we were.
@@ -60,7 +58,6 @@ final class PairKeys {
         (self.box, self.owner, self.path) = (box, owner, path)
         (peer, incarnation, space) = (claim.nodeID, claim.incarnation, owner?.takeSpace() ?? 0)
         (role, mode) = handshake
-        supportedLevel = claim.capabilities.supportedLevel
         resend = context.resendTimer(now: now)
         (isConfirmed, established, lastOpened) = (handshake.role == .initiator, now, now)
         context.indices.assign(index, to: .keys(self))

@@ -76,15 +76,13 @@ final class PeerTable {
         let isRekey: Bool = !peer.isAway
         if isRekey { context.statistics.rekeys += 1 } else { peer.isAway = false }
         // An owner that dialed an address learns that it leads to a peer that it has.
-        guard isRekey, keys.dial == nil else { return connect(peer, by: keys) }
-        context.events.append(.rekeyed(keys.peer))
+        if !isRekey || keys.dial != nil { connect(peer, by: keys) }
     }
 
     private func connect(_ peer: Peer, by keys: PairKeys) {
         let connection = PeerConnection(
             peer: keys.peer,
             incarnation: keys.incarnation,
-            supportedLevel: keys.supportedLevel,
             mode: keys.mode,
             address: peer.address,
             isInitiator: keys.role == .initiator,

@@ -375,9 +375,7 @@ final class Dialer {
             fail(dial, .selfDialed, now: now)
         } else if dial.expected ?? claim.nodeID != claim.nodeID {
             fail(dial, .wrongPeer(claim.nodeID), now: now)
-        } else if case .close(let reason, let text)? = try? Frame(reading: &reader),
-            reason != .incompatible
-        {
+        } else if case .close(let reason, let text)? = try? Frame(reading: &reader) {
             // Only a member that knows of this node's latest admission can say that it was removed.
             let isInformed: Bool =
                 isAllowed
@@ -405,9 +403,6 @@ final class Dialer {
         guard let box = dial.traffic else { return }
         guard !context.admission.isPenalized(claim.nodeID, now: now) else {
             return fail(dial, .refused(.protocolError), now: now)
-        }
-        guard context.agreeOnLevels(with: claim.capabilities, isMember: true) else {
-            return fail(dial, .refused(.incompatible), now: now)
         }
         // A late answer must not displace newer keys. Its sender may have been replaced, or may
         // have dropped these keys when we confirmed those of our other dial.

@@ -263,11 +263,7 @@ final class Responder {
             mode == .member ? context.admission.revoked[claim.nodeID] : nil
         // A guest with a copy of this node's key is refused, and learns why from this node's proof.
         let isRefused: Bool = revocation != nil || claim.nodeID == context.nodeID
-        let isIncompatible: Bool =
-            !isRefused
-            && !context.agreeOnLevels(with: claim.capabilities, isMember: mode == .member)
-        let peer: Peer? =
-            isRefused || isIncompatible ? nil : peers.add(claim, at: entry.source, now: now)
+        let peer: Peer? = isRefused ? nil : peers.add(claim, at: entry.source, now: now)
         let keys = PairKeys(
             KeyBox(accepted.takeKeys()),
             of: claim,
@@ -284,10 +280,7 @@ final class Responder {
             keys.dial = dialer.yield(to: claim.nodeID, at: entry.source.remote, now: now)
         } else {
             invitations.refund(claim.nodeID, with: entry.handshake.keys)
-            keys.refusal =
-                revocation.map { (.evicted, $0.text) } ?? (
-                    isIncompatible ? .incompatible : .roomFull, ""
-                )
+            keys.refusal = revocation.map { (.evicted, $0.text) } ?? (.roomFull, "")
             if refused.count >= 16 { context.release(refused.removeFirst(), now: now) }
             refused.append(keys)
         }

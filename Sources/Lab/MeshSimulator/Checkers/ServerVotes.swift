@@ -35,7 +35,7 @@ struct ServerVotes {
         if view.hasServers { newest = (view.epoch, votes) }
     }
 
-    /// Returns why the primary view of a healed room at level 1 is not final yet.
+    /// Returns why the primary view of a healed room is not final yet.
     func obstacle(in view: View, formerMembers: Set<NodeID>) -> String? {
         guard view.members.map(\.process).contains(where: servers.contains) else { return nil }
         guard view.hasServers, view.leader.map(servers.contains) == true else {

@@ -195,7 +195,7 @@ package final class EndpointProcess: MeshProcess {
             case .violation(let peer): events.append(.violation(peer))
             case .connection, .granted, .inviteUsed, .inviteBurned, .lastingLinksChanged,
                 .wrongGuess, .dialFailed,
-                .unlisted, .outdated, .migrated, .rekeyed:
+                .unlisted, .migrated:
                 break
             }
         }

@@ -45,7 +45,6 @@ package final class EngineProcess: MeshProcess {
         isServer: Bool = false,
         verifier: any SignatureVerifier = Ed25519Verifier(),
         retention: RetentionLimits = .standard,
-        features: FeatureSet = .current,
         now: Instant
     ) {
         (self.life, self.disk) = (life, disk)
@@ -67,7 +66,7 @@ package final class EngineProcess: MeshProcess {
         configuration.createsOpenRooms = isOpen
         configuration.isServer = isServer
         configuration.verifier = verifier
-        (configuration.retention, configuration.features) = (retention, features)
+        configuration.retention = retention
         if disk != nil { configuration.kind = .durable(store: 0) }
         engine = Engine(
             configuration: configuration,
@@ -181,11 +180,7 @@ package final class EngineProcess: MeshProcess {
 
     var isServer: Bool { engine.configuration.isServer && process.isDurable }
 
-    var levelStatus: LevelStatus? { engine.levelStatus }
-
     var exitCause: ExitCause { engine.exitCause }
-
-    var features: FeatureSet { engine.configuration.features }
 
     /// The node's state in figures.
     package var status: EngineStatus { engine.status }

@@ -27,9 +27,7 @@ extension EngineRun {
             let provider: String = request.provider?.description ?? "nobody"
             world.note("\(request.requester) asks \(provider) for the state", node: life.node)
         case .room(let change): try note(change, life)
-        case .roomRecord(let record):
-            records[life.node] = record
-            try levels.check(level: record.level, at: life)
+        case .roomRecord(let record): records[life.node] = record
         case .roomPhase(let phase): try note(phase, life)
         case .evidence(let against):
             throw Violation(Equivocation.invariant, "\(life) accuses \(against)")
@@ -58,9 +56,6 @@ extension EngineRun {
         case .joined(let request):
             answer(request, event)
             if returning.endJoin(life) { leavers.remove(life.node) }
-            if let inviter = returning.inviters[life], !outcasts.contains(life.node) {
-                levels.noteReturn(of: life.node, invitedBy: inviter)
-            }
         case .inviteUsed(let guest, _):
             try Departures.check(inviter: world.nodes[life.node].process, life)
             removals.noteInvitation(of: guest, roster: world.nodes[life.node].process?.roster)
@@ -73,10 +68,8 @@ extension EngineRun {
             returning.endJoin(life)
             // A person would try again, and so does the run.
             if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
-            if case .outdated = why { try noteOutdated(life) }
         case .view(let view):
             if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
-            levels.note(view: view.members.compactMap { lives[$0] })
             if view.isPrimary { try checkVotes(of: life) }
         case .inviteBurned, .invitesChanged, .lock, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
@@ -118,7 +111,6 @@ extension EngineRun {
         case .create(let key): changes.didCreate(key, isInitial: world.time < Self.start)
         case .change(let key, let content): changes.didChange(key, to: content, holders: holders)
         case .withdraw(let id): changes.didWithdraw(id, holders: holders)
-        case .nextLevel: try levels.checkNewEntry(by: life)
         case .read, .control: break
         }
     }
@@ -177,8 +169,6 @@ extension EngineRun {
             .conflictSettled, .attachmentAdded, .attachmentRemoved, .logAppended, .logRolledBack,
             .logReplaced, .sessionChanged, .moveRefused, .playbackChanged:
             break
-        case .upgradeNeeded(let type):
-            throw Violation(LevelSupport.invariant, "\(life) has applied the unknown type \(type)")
         case .conflictFound(let conflict):
             conflicts.record(conflict, at: life)
             changes.didListConflict(conflict.key)
@@ -225,7 +215,6 @@ extension EngineRun {
             }
         }
         if exit == .evicted || returning.isQuitting(life) { forgetRoom(of: life.node) }
-        if case .outdated = exit { try noteOutdated(life) }
         forgetRequests(of: life)
         lifecycle.forget(life)
     }

@@ -12,7 +12,6 @@ extension EngineRun {
         guard records[index] != nil, !world.nodes[index].isPaused else { return }
         // The others refuse the node from now on, even if it crashes before it has left.
         outcasts.insert(index)
-        levels.noteDeparture(of: index)
         if let process = world.nodes[index].process { votes.noteResignation(of: process.process) }
         returning.willQuit(life(index), from: world.nodes[index].process?.status.view)
         try leave(index)
@@ -33,8 +32,7 @@ extension EngineRun {
         try restart(index)
         returning.willJoin(life(index), invitedBy: author)
         if !hasRemovals { outcasts.remove(index) }
-        let stored: [RoomID] =
-            try cluster.storedState(of: index, features: .next) == nil ? [] : [room]
+        let stored: [RoomID] = try cluster.storedState(of: index) == nil ? [] : [room]
         // A node that has stored nothing of the room joins like a new one.
         if stored.isEmpty { removals.forget(at: index) }
         let target: JoinTarget = .code(open.code, near: world.nodes[author].address)

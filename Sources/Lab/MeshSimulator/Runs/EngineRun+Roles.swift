@@ -15,11 +15,6 @@ extension EngineRun {
         else {
             return nil
         }
-        // Level 1 brings another view with it, so a room that is about to reach it has not settled.
-        let isLevelDue: Bool =
-            view.members.count > 1
-            && leader.levelStatus?.members.allSatisfy { $0.supported ?? .base >= .one } == true
-        guard isLevelDue || leader.room?.level ?? .base >= .one else { return nil }
         return votes.obstacle(in: view, formerMembers: roster.revoked.union(roster.departed))
     }
 
@@ -36,8 +31,8 @@ extension EngineRun {
 
     /// Checks that the founder precedes all members of its ability, however often it has restarted.
     func checkFounderRank() throws(Violation) {
-        // Level 0 has no lasting ranks, and a member that was out for good gets a new one.
-        guard swarm.oldNode == nil, outcasts.isEmpty, returning.inviters.isEmpty,
+        // A member that was out for good gets a new rank.
+        guard outcasts.isEmpty, returning.inviters.isEmpty,
             let members = leader?.view?.members,
             let founder = members.first(where: { $0.process.voter == founderVote }),
             founder.process.isDurable,

@@ -8,8 +8,7 @@ import MeshWire
 extension EngineRun {
     /// Makes the room, by short codes or by the stored record, and the session with all in it.
     func makeRoom() throws(Violation) {
-        let drawn: Int = Int(draw.next() % UInt64(swarm.nodes))
-        let founder: Int = swarm.oldNode ?? drawn
+        let founder: Int = Int(draw.next() % UInt64(swarm.nodes))
         let create = takeRequest(founder, .control)
         try perform(.createRoom(create, name: "room", policy: policy), on: founder)
         try wait("a room is created within 1 s", .seconds(1)) { answers[create] != nil }

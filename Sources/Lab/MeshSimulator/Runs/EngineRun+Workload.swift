@@ -31,7 +31,6 @@ extension EngineRun {
             try leave(index)
             visitors.insert(index)
         case 7 where swarm.retention != .standard: try changeKey(on: index, in: state)
-        case 8 where process.features.level > .current: try useNextLevel(on: index)
         case 9
         where swarm.retention.pageBytes < RetentionLimits.standard.pageBytes && draw.happens(0.3):
             try importKeys(on: index)

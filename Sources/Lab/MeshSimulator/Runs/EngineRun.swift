@@ -13,8 +13,6 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         case create(String)
         case change(String, ValueContent?)
         case withdraw(AttachmentID)
-        /// The kind of entry that only the next feature level has.
-        case nextLevel
         /// The answer to this one is looked for in ``answers``.
         case control
     }
@@ -44,12 +42,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     let clients: ClientRecords
     var lifecycle = ParticipantLifecycle()
     var removals: Removals = Removals()
-    var levels: LevelSupport = LevelSupport()
     var votes: ServerVotes = ServerVotes()
     /// The vote of the node that created the room, which stays the first in rank.
     var founderVote: UInt64?
-    /// The processes that were told that they are too old for the room.
-    var outdated: Set<Life> = []
     /// The key of each node that has run.
     var keys: [Int: NodeID] = [:]
     /// The nodes that a member has begun to remove, or that have begun to leave for good.
@@ -87,11 +82,9 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             seed: options.seed,
             isOpen: !usesCodes,
             retention: swarm.retention,
-            level: life.node == swarm.oldNode && life.incarnation == 1 ? .base : .current,
             now: now
         )
         (lives[process.process], keys[life.node]) = (life, process.process.nodeID)
-        levels.noteStart(of: life, supporting: process.features.level)
         process.client = SimulatedClient(
             life,
             node: process.process.nodeID,
@@ -110,7 +103,6 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         {
             try restart(index)
         }
-        try upgradeIfOutdated(index)
         if retries.remove(index) != nil { try rejoin(index) }
         try workOnce(index)
     }
@@ -139,11 +131,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             return
         }
         leavers.remove(index)
-        let features: FeatureSet = world.nodes[index].process?.features ?? .current
-        let state: RecoveredState? =
-            record.level > features.level
-            ? nil
-            : try cluster.storedState(of: index, retention: swarm.retention, features: features)
+        let state: RecoveredState? = try cluster.storedState(of: index, retention: swarm.retention)
         try perform(.resumeRoom(takeRequest(index, .control), record, state: state), on: index)
     }
 
@@ -152,7 +140,6 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             !world.nodes[author].isPaused
         else { return }
         outcasts.insert(index)
-        levels.noteDeparture(of: index)
         hasRemovals = true
         try perform(.remove(takeRequest(author, .control), key), on: author)
     }
@@ -203,7 +190,6 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         clients.isHurried = true
         // A guest whose inviter is gone would wait for longer than a heal may take, so its user ends it.
         for guest in returning.guests where guest == life(guest.node) { crash(guest.node) }
-        upgradeAllOutdated()
     }
 
     override func unfinished() -> String? {
@@ -262,7 +248,6 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     override func finish() throws(Violation) {
         try finishCalls()
         try checkFounderRank()
-        try awaitNextLevel()
         var trial: LinkTrial = LinkTrial(self)
         if options.hasFaults { try trial.perform() }
         let limit: Instant = world.time + Limits.grace

@@ -123,7 +123,6 @@ package class SimulationRun<Process: MeshProcess> {
         )
         (script.policy, script.disks, script.retention) = (policy, swarm.disks, swarm.retention)
         script.servers = swarm.servers
-        script.oldNode = swarm.oldNode
         report.script = script
         report.traceHash = world.trace.digest
         report.events = world.trace.count
@@ -232,7 +231,6 @@ package class SimulationRun<Process: MeshProcess> {
             script.clocks, script.disks, script.retention
         )
         swarm.servers = script.servers
-        swarm.oldNode = script.oldNode
         swarm.safety = script.safety
         swarm.healed = script.healed
         swarm.script = []

@@ -63,8 +63,6 @@ package enum FaultAction: Hashable, Sendable {
     case quit(Int)
     /// A member invites a node that has quit or was removed.
     case invite(Int, by: Int)
-    /// A node's next process supports the next feature level; or, after a downgrade, does not.
-    case upgrade(Int, Bool)
     /// A node's next process is a server; or is none.
     case server(Int, Bool)
 }
@@ -118,7 +116,6 @@ extension FaultAction: CustomStringConvertible {
         case .remove(let node, let author): "remove n\(author)->n\(node)"
         case .quit(let node): "quit n\(node)"
         case .invite(let node, let author): "invite n\(author)->n\(node)"
-        case .upgrade(let node, let isOn): "\(isOn ? "upgrade" : "downgrade") n\(node)"
         case .server(let node, let isOn): "\(isOn ? "promote" : "demote") n\(node)"
         }
     }

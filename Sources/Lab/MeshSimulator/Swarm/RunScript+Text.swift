@@ -47,7 +47,6 @@ extension RunScript {
         if !servers.isEmpty {
             lines.append("servers " + servers.map { "n\($0)" }.joined(separator: " "))
         }
-        if let oldNode { lines.append("old n\(oldNode)") }
         if retention != .standard { lines.append("limits \(retention.words)") }
         if let planted { lines.append("planted \(planted.rawValue)") }
         for (node, clock) in clocks.enumerated() {
@@ -127,9 +126,7 @@ extension RunScript {
     ) throws(ScriptSyntaxError) {
         let undeclared: String =
             "undeclared node; the last `node` line declares n\(clocks.count - 1)"
-        let named: [(keyword: String, nodes: [Int])] = [
-            ("disks", disks), ("servers", servers), ("old", oldNode.map { [$0] } ?? []),
-        ]
+        let named: [(keyword: String, nodes: [Int])] = [("disks", disks), ("servers", servers)]
         for (keyword, nodes) in named where !nodes.allSatisfy(clocks.indices.contains) {
             throw ScriptSyntaxError(line: headerLines[keyword] ?? 1, reason: undeclared)
         }
@@ -175,7 +172,6 @@ extension RunScript {
             disks = try rest.map { try Self.value([$0], { Self.node($0) }, "a node") }
         case "servers":
             servers = try rest.map { try Self.value([$0], { Self.node($0) }, "a node") }
-        case "old": oldNode = try Self.value(rest, { Self.node($0) }, "a node")
         case "limits": retention = try RetentionLimits(parsing: rest)
         case "planted":
             planted = try Self.value(rest, PlantedBug.init(rawValue:), "the name of a planted bug")
@@ -210,7 +206,7 @@ extension RunScript {
         default:
             let keywords: [String] = [
                 "layer", "seed", "policy", "disks", "planted", "returns", "healed", "faults",
-                "limits", "node", "at", "servers", "old",
+                "limits", "node", "at", "servers",
             ]
             let near: String? =
                 words[0].utf8.count <= Limits.keyBytes
@@ -332,8 +328,6 @@ extension FaultAction {
         case "undeafen": return .deaf(try node(words, count: 2), false)
         case "move": return .move(try node(words, count: 2))
         case "multihome": return .multihome(try node(words, count: 2))
-        case "upgrade": return .upgrade(try node(words, count: 2), true)
-        case "downgrade": return .upgrade(try node(words, count: 2), false)
         case "promote": return .server(try node(words, count: 2), true)
         case "demote": return .server(try node(words, count: 2), false)
         case "firewall": return .firewall(try node(words, count: 2), true)

@@ -30,8 +30,6 @@ package struct RunScript: Hashable, Sendable {
     package var disks: [Int] = []
     /// The nodes that start as servers.
     package var servers: [Int] = []
-    /// The node that creates the room with a process of feature level 0.
-    package var oldNode: Int?
     /// How much of its past each node remembers.
     package var retention: RetentionLimits = .standard
     /// The seed that the networks' and the workload's chance is drawn from.
@@ -97,7 +95,6 @@ extension RunScript {
         script.clocks.remove(at: gone)
         script.disks = disks.compactMap(renamed)
         script.servers = servers.compactMap(renamed)
-        script.oldNode = oldNode.flatMap(renamed)
         script.lines = lines.compactMap { line in
             switch line {
             case .work(let time, let node, let ordinal, let remark):
@@ -133,7 +130,6 @@ extension FaultAction {
         case .move(let node): return name(node).map { .move($0) }
         case .multihome(let node): return name(node).map { .multihome($0) }
         case .firewall(let node, let isOn): return name(node).map { .firewall($0, isOn) }
-        case .upgrade(let node, let isOn): return name(node).map { .upgrade($0, isOn) }
         case .server(let node, let isOn): return name(node).map { .server($0, isOn) }
         case .clone(let node): return name(node).map { .clone($0) }
         case .endClone(let node): return name(node).map { .endClone($0) }

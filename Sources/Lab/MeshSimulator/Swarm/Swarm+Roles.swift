@@ -22,15 +22,6 @@ extension Swarm {
         }
     }
 
-    /// Upgrades the node that holds the room at level 0, in three runs of four.
-    static func firstUpgrade(_ swarm: Swarm, _ seed: SeededGenerator) -> [PlannedFault] {
-        var random: SeededGenerator = seed.stream("swarm.firstUpgrade")
-        guard let node = swarm.oldNode, random.happens(0.75),
-            let time = swarm.times(.seconds(4), &random).first
-        else { return [] }
-        return restart(node, at: time, &random)
-    }
-
     private static func restart(
         _ node: Int,
         at time: Instant,

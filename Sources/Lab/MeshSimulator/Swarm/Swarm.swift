@@ -20,9 +20,9 @@ package struct Swarm: Sendable {
         // These two are drawn for a ``Shape/small`` run alone.
         case orderedJitter, slots
         // These and `move` are drawn for a ``Shape/hosts`` run.
-        case multihoming, firewall, limits, absence, returns, oldVersion
+        case multihoming, firewall, limits, absence, returns
         // So are these; those after `disks` need it.
-        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback, upgrades, servers
+        case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback, servers
     }
 
     /// How large a run is, and which classes of faults it may have.
@@ -74,8 +74,6 @@ package struct Swarm: Sendable {
     package var disks: [Int] = []
     /// The nodes that start as servers.
     package var servers: [Int] = []
-    /// The node that creates the room with a process of feature level 0; its later ones are current.
-    package var oldNode: Int?
     /// Whether the anchor restarts alone at the end, and the others stay down if it can do without them.
     package private(set) var hasLastSurvivor: Bool = false
     /// How much of its past each node remembers.
@@ -108,10 +106,10 @@ package struct Swarm: Sendable {
         let ofHosts: [Class] = hasHosts ? [.move, .multihoming, .firewall, .removal, .icmp] : []
         let ofTime: [Class] = [.limits, .absence]
         let ofDisks: [Class] = [
-            .disks, .diskFaults, .powerCut, .hungDisk, .rollback, .upgrades, .servers,
+            .disks, .diskFaults, .powerCut, .hungDisk, .rollback, .servers,
         ]
         classes = Class.allCases.filter {
-            !(Self.wideClasses + rare + uneven + ofDisks + ofTime + [.returns, .oldVersion])
+            !(Self.wideClasses + rare + uneven + ofDisks + ofTime + [.returns])
                 .contains($0)
                 && ![.multihoming, .firewall, .removal, .icmp].contains($0) && shape.happens(0.4)
         }
@@ -125,7 +123,6 @@ package struct Swarm: Sendable {
             classes += ofTime.filter { $0 == .limits || generator.mixed("swarm.\($0)") < 60 }
         }
         if hasHosts, generator.mixed("swarm.returns") < 25 { classes.append(.returns) }
-        if hasHosts, generator.mixed("swarm.oldVersion") < 20 { classes.append(.oldVersion) }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
         if isWide, generator.mixed("swarm.icmp") < 25 { classes.append(.icmp) }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
@@ -146,7 +143,6 @@ package struct Swarm: Sendable {
             disks = (0..<count).filter { $0 == anchor || generator.mixed("swarm.disk\($0)") < 80 }
         }
         if has(.servers) { servers = Self.servers(among: disks, generator) }
-        if has(.oldVersion) { oldNode = (anchor + 1) % count }
         // A power cut just before the heal would leave no node running.
         hasLastSurvivor =
             has(.hungDisk) && !has(.powerCut) && length >= .seconds(6)
@@ -155,8 +151,8 @@ package struct Swarm: Sendable {
         for part in [
             Self.asymmetries, Self.partitions, Self.flaps, Self.crashes, Self.pauses, Self.storms,
             Self.ailments, Self.clocks, Self.identities, Self.hosts, Self.storage, Self.removals,
-            Self.damage, Self.errors, Self.absences, Self.returns, Self.upgrades,
-            Self.roles, Self.firstUpgrade, Self.lastSurvivor,
+            Self.damage, Self.errors, Self.absences, Self.returns,
+            Self.roles, Self.lastSurvivor,
         ] {
             script += part(self, generator)
         }
@@ -209,7 +205,7 @@ package struct Swarm: Sendable {
             case .outages, .clog, .drops, .mute, .deaf, .slow, .jump, .sleep, .floods: break
             case .churn, .clone, .move, .crashBeforeSend, .longPause, .islands: break
             case .multihoming, .firewall, .removal, .disks, .diskFaults, .powerCut, .icmp,
-                .hungDisk, .rollback, .upgrades, .limits, .absence, .returns, .servers, .oldVersion:
+                .hungDisk, .rollback, .limits, .absence, .returns, .servers:
                 break
             }
         }

@@ -2,7 +2,7 @@ package import MeshConsensus
 import MeshCrypto
 import MeshEngine
 import MeshFaults
-package import MeshSession
+import MeshSession
 package import MeshWire
 
 /// The machines of one simulated room, their faults, and the invariants that every run checks.
@@ -32,8 +32,6 @@ package final class SimulatedCluster<Process: MeshProcess> {
     private var monotonicity: Monotonicity = Monotonicity()
     private var prefix: AgreedPrefix = AgreedPrefix()
     private let signatures: CachingVerifier = CachingVerifier()
-    /// The nodes whose next process supports the next feature level.
-    private var upgraded: Set<Int> = []
     /// The nodes whose next process is a server.
     var servers: Set<Int> = []
     /// Whether a server was told to give up that role.
@@ -123,8 +121,6 @@ package final class SimulatedCluster<Process: MeshProcess> {
         case .rollback(let node, let writes):
             disks[node]?.rollback = writes
             hasRolledBack = true
-        case .upgrade(let node, true): upgraded.insert(node)
-        case .upgrade(let node, false): upgraded.remove(node)
         case .server(let node, true): servers.insert(node)
         case .server(let node, false):
             servers.remove(node)
@@ -166,7 +162,6 @@ extension SimulatedCluster where Process == EngineProcess {
         seed: UInt64,
         isOpen: Bool,
         retention: RetentionLimits = .standard,
-        level: FeatureLevel = .current,
         now: Instant
     ) -> EngineProcess {
         EngineProcess(
@@ -179,8 +174,6 @@ extension SimulatedCluster where Process == EngineProcess {
             isServer: servers.contains(life.node),
             verifier: signatures,
             retention: retention,
-            features: upgraded.contains(life.node)
-                ? .next : FeatureSet(level: level, renumbering: nil),
             now: now
         )
     }
@@ -191,14 +184,12 @@ extension SimulatedCluster where Process == EngineProcess {
     /// Returns the room's state on a node's disk, if it has one.
     package func storedState(
         of index: Int,
-        retention: RetentionLimits = .standard,
-        features: FeatureSet = .current
+        retention: RetentionLimits = .standard
     ) throws(Violation) -> RecoveredState? {
         do {
             return try RecoveredState(
                 room: disks[index]?.contents ?? StoredState(),
-                retention: retention,
-                features: features
+                retention: retention
             )
         } catch {
             let detail: String = "\(life(index)) cannot read its own: \(error)"

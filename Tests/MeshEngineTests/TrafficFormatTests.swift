@@ -7,8 +7,8 @@ import Testing
 
 @testable import MeshConsensus
 
-@Suite("Recorded packets and log entries of released versions")
-struct RecordedTrafficTests {
+@Suite("The packets of a room, and the logs that released versions have stored")
+struct TrafficFormatTests {
     private func frames(in packet: [UInt8]) throws -> [Frame] {
         var reader = ByteReader(packet.raw)
         var frames: [Frame] = []
@@ -47,7 +47,7 @@ struct RecordedTrafficTests {
     }
 
     /// Keeps two packets of each composition.
-    private func recordPackets() throws -> [Recording.Item] {
+    private func capturePackets() throws -> [[UInt8]] {
         let world = try EngineWorld.room(3)
         var (items, seen): ([Recording.Item], Int) = ([], 0)
         func run(_ time: Duration) throws {
@@ -65,7 +65,7 @@ struct RecordedTrafficTests {
             world.command(index, .leaveRoom(8))
             for _ in 0..<20 { try run(.milliseconds(1)) }
         }
-        return items
+        return items.map(\.bytes)
     }
 
     private func recordState() throws -> [Recording.Item] {
@@ -77,16 +77,10 @@ struct RecordedTrafficTests {
             + stored.entries.map { ("entry", $0) }
     }
 
-    private var packets: [[UInt8]] {
-        get throws {
-            try Recording.load("packets.txt", record: recordPackets).joined().map(\.bytes)
-        }
-    }
-
-    @Test("their frames, consensus messages and entries are read, and written the same again")
+    @Test("frames, consensus messages and entries are read, and written the same again")
     func readBack() throws {
         var (codes, kinds): (Set<UInt8>, Set<UInt8>) = ([], [])
-        for packet in try packets {
+        for packet in try capturePackets() {
             var again: [UInt8] = []
             for frame in try frames(in: packet) { frame.encode(into: &again) }
             #expect(again == packet)
@@ -121,7 +115,7 @@ struct RecordedTrafficTests {
 
     @Test("a consensus message is read the same with fields of a later version")
     func extendedMessage() throws {
-        for bytes in try packets.flatMap(messages) {
+        for bytes in try capturePackets().flatMap(messages) {
             var later = bytes
             later[2] |= 16
             later.insert(contentsOf: [3, 1, 1, 0xab], at: 42)
