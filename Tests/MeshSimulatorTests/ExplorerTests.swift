@@ -12,9 +12,15 @@ import Testing
         return options
     }
 
-    @Test("every way a room can go for some steps holds the invariants", arguments: [2, 3])
-    func holds(nodes: Int) {
-        var explorer = Explorer(Self.options(nodes, depth: 12, states: 1500))
+    @Test(
+        "every way a room can go for some steps holds the invariants",
+        arguments: [2, 3],
+        Explorer.Members.allCases
+    )
+    func holds(nodes: Int, members: Explorer.Members) {
+        var options = Self.options(nodes, depth: 12, states: 1500)
+        options.members = members
+        var explorer = Explorer(options)
         let report = explorer.run()
         #expect(report.violation == nil, "\(report.violation?.description ?? "") \(report.way)")
         #expect(report.states >= 1500)

@@ -5,7 +5,12 @@ import MeshWire
 enum SimExplore {
     /// Prints what was visited after each round, and answers the exit code.
     static func run(_ options: SimOptions) -> Int32 {
+        Explorer.Members.allCases.allSatisfy { run(options, members: $0) == 0 } ? 0 : 1
+    }
+
+    private static func run(_ options: SimOptions, members: Explorer.Members) -> Int32 {
         var wanted = Explorer.Options()
+        wanted.members = members
         wanted.nodes = min(3, max(2, options.nodes ?? 2))
         wanted.depth = options.depth
         wanted.states = options.states
@@ -13,7 +18,8 @@ enum SimExplore {
         let begin = clock.now
         func line(_ report: Explorer.Report, _ depth: String) -> String {
             let time = Int((clock.now - begin).milliseconds)
-            return "n=\(wanted.nodes)  depth \(depth)  \(report.states) states visited  "
+            return
+                "n=\(wanted.nodes) \(members.rawValue)  depth \(depth)  \(report.states) states visited  "
                 + "\(report.steps) choices  \(report.views) views  \(time) ms"
         }
         var explorer = Explorer(wanted)

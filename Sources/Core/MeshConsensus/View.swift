@@ -12,6 +12,11 @@ package struct Member: Hashable, Sendable {
     /// The ability by which a durable process declares itself a server.
     package static let serverAbility: UInt8 = 255
 
+    /// A process with a disk outranks the others, whose views could not outlast them.
+    package static func ability(of process: ProcessID, isServer: Bool) -> UInt8 {
+        !process.isDurable ? 128 : isServer ? serverAbility : 192
+    }
+
     package var isServer: Bool { ability == Self.serverAbility && process.isDurable }
 
     /// A member that joined at `joined`.

@@ -25,8 +25,7 @@ extension Consensus where Machine == RoomState {
         self.init(
             configuration: settings,
             process: process,
-            // A node with a disk outranks the others, whose views could not outlast them.
-            ability: !process.isDurable ? 128 : configuration.isServer ? Member.serverAbility : 192,
+            ability: Member.ability(of: process, isServer: configuration.isServer),
             machine: .empty(configuration.retention),
             digest: { Hash.digest(.entry, $0) },
             verify: { command in

@@ -10,6 +10,7 @@ struct ExploredState {
         case timer(Int)
         case command(Int)
         case crash(Int)
+        case restart(Int)
 
         var description: String {
             switch self {
@@ -18,12 +19,14 @@ struct ExploredState {
             case .timer(let node): "timer n\(node)"
             case .command(let node): "command n\(node)"
             case .crash(let node): "kill n\(node)"
+            case .restart(let node): "restart n\(node)"
             }
         }
     }
 
     /// A message in flight.
     struct Message: CustomStringConvertible {
+        var sender: ProcessID
         var from: Int
         var to: Int
         var bytes: [UInt8]
@@ -58,6 +61,7 @@ struct ExploredState {
         /// Shared with the states this one came from until ``ExploredState/own(_:)``.
         var holder: Holder
         var process: ProcessID
+        var life: Life
         var now: Instant
         /// A hash of everything it was given.
         var inputs: UInt64 = 0
@@ -65,10 +69,26 @@ struct ExploredState {
         /// The compare-and-set that waits for its answer.
         var waiting: [Ticket: (expected: UInt64, value: UInt64)] = [:]
         var applied = Position.zero
+
+        mutating func submit(_ operation: RegisterMachine.Operation, to register: UInt64) -> Ticket?
+        {
+            sequence += 1
+            let command = MeshConsensus.Command(
+                type: 1,
+                origin: Origin(process),
+                sequence: sequence,
+                payload: RegisterMachine.payload(operation, register: register),
+                signature: []
+            )
+            return try? holder.consensus.submit(command, now: now)
+        }
     }
 
     /// `nil` once crashed.
     private var nodes: [Node?] = []
+    /// What each node has stored; a write takes no time.
+    private var disks: [StoredState] = []
+    private let options: Explorer.Options
     private var flight: [Message] = []
     private var crashes = 0
     private var commands = 0
@@ -81,9 +101,11 @@ struct ExploredState {
 
     /// A room that has formed; `nil` if it does not within a second.
     init?(_ options: Explorer.Options) {
+        self.options = options
         let zero = Instant.zero + .seconds(1)
         for index in 0..<options.nodes {
-            nodes.append(Self.node(index, options.planted, zero))
+            nodes.append(Self.node(Life(node: index, incarnation: 1), options, zero))
+            disks.append(StoredState())
         }
         let processes = nodes.compactMap { $0?.process }
         for index in nodes.indices {
@@ -117,6 +139,7 @@ struct ExploredState {
         nodes.allSatisfy { node in
             guard let holder = node?.holder else { return false }
             return holder.consensus.isUsable && holder.consensus.view?.members.count == nodes.count
+                && holder.consensus.view?.hasServers == (options.members == .servers)
                 && holder.consensus.applied == nodes[0]?.holder.consensus.applied
         }
     }
@@ -127,24 +150,28 @@ struct ExploredState {
         nodes[index]?.holder = Holder(holder.consensus.copy())
     }
 
-    private static func node(_ index: Int, _ planted: PlantedBug?, _ now: Instant) -> Node {
-        let process = process(index)
+    private static func node(_ life: Life, _ options: Explorer.Options, _ now: Instant) -> Node {
+        let process = process(life, isDurable: options.members != .ephemeral)
         var configuration = ConsensusConfiguration(room: .zero)
         configuration.heartbeat = .milliseconds(200)
         configuration.detection = .milliseconds(450)
         configuration.detectionPair = .milliseconds(450)
-        let isSound = planted == .divergentState && index > 0
         let consensus = Consensus(
+            simulating: process,
             configuration: configuration,
-            process: process,
-            ability: 0,
-            machine: RegisterMachine(planted: isSound ? nil : planted),
-            digest: ConsensusProcess.digest,
-            verify: { _ in true },
+            ability: Member.ability(
+                of: process,
+                isServer: options.members == .servers && life.node > 0
+            ),
+            machine: RegisterMachine(planted: planted(in: life.node, options)),
             seed: 1,
             now: now
         )
-        return Node(holder: Holder(consensus), process: process, now: now)
+        return Node(holder: Holder(consensus), process: process, life: life, now: now)
+    }
+
+    private static func planted(in index: Int, _ options: Explorer.Options) -> PlantedBug? {
+        options.planted == .divergentState && index > 0 ? nil : options.planted
     }
 
     // MARK: Choices
@@ -166,6 +193,9 @@ struct ExploredState {
         }
         if crashes < options.crashes, live.count > 1 {
             for index in live { choices.append(.crash(index)) }
+        }
+        if options.members != .ephemeral {
+            for index in nodes.indices where nodes[index] == nil { choices.append(.restart(index)) }
         }
         // Never delivered is as good as lost, but for those that stand behind in the window.
         if flight.count > 4 { choices.append(.drop(flight[0])) }
@@ -197,23 +227,52 @@ struct ExploredState {
             nodes[index] = nil
             flight.removeAll { $0.to == index }
             return []
+        case .restart(let index):
+            try restart(index)
+            return try drain(index)
         }
+    }
+
+    private mutating func restart(_ index: Int) throws(Violation) {
+        let now: Instant = Instant.zero + .seconds(1)
+        let life: Life = Life(node: index, incarnation: UInt32(crashes) + 1)
+        var node: Node = Self.node(life, options, now)
+        // Its future depends on what its predecessor has stored.
+        node.inputs = ConsensusProcess.digest(disks[index].header).words.0 ^ node.process.tag
+        let planted: PlantedBug? = Self.planted(in: index, options)
+        if let state = try RecoveredState(registers: disks[index], planted: planted) {
+            node.holder.consensus.recover(state, within: .seconds(2), now: now)
+        }
+        for other in nodes.indices {
+            own(other)
+            guard let peer = nodes[other] else { continue }
+            note(node.process.tag, to: other)
+            peer.holder.consensus.reachable(node.process, now: peer.now)
+            node.holder.consensus.reachable(peer.process, now: now)
+            node.holder.consensus.join(via: peer.process, now: now)
+        }
+        nodes[index] = node
     }
 
     private mutating func receive(_ message: Message) {
         guard let now = nodes[message.to]?.now else { return }
         note(message.hash, to: message.to)
-        let from = Self.process(message.from)
-        nodes[message.to]?.holder.consensus.receive(message.bytes.raw, from: from, now: now)
+        nodes[message.to]?.holder.consensus.receive(
+            message.bytes.raw,
+            from: message.sender,
+            now: now
+        )
     }
 
-    private static func process(_ index: Int) -> ProcessID {
+    private static func process(_ life: Life, isDurable: Bool) -> ProcessID {
+        let index: Int = life.node
+        let kind: ProcessKind = isDurable ? .durable(store: 0) : .ephemeral
         var identity = [UInt8](repeating: 0, count: 32)
         identity[31] = UInt8(index + 1)
         return ProcessID(
             nodeID: NodeID(identity) ?? .zero,
-            incarnation: 1,
-            tag: UInt64(index + 1) << 56
+            incarnation: kind.incarnation(random: UInt64(life.incarnation) << 32),
+            tag: UInt64(index + 1) << 56 | UInt64(life.incarnation)
         )
     }
 
@@ -228,21 +287,13 @@ struct ExploredState {
     private mutating func submit(_ index: Int) {
         note(2, to: index)
         guard var node = nodes[index] else { return }
-        node.sequence += 1
         let expected = node.holder.consensus.machine.value(Self.register)
         let value = UInt64(commands * 64 + (index + 1) * 8)
-        let command = MeshConsensus.Command(
-            type: 1,
-            origin: Origin(node.process),
-            sequence: node.sequence,
-            payload: RegisterMachine.payload(
-                .compareAndSet(expected: expected, value),
-                register: Self.register
-            )
-        )
-        if let ticket = try? node.holder.consensus.submit(command, now: node.now) {
+        if let ticket = node.submit(.compareAndSet(expected: expected, value), to: Self.register) {
             node.waiting[ticket] = (expected, value)
         }
+        // Every other command is signed in a batch.
+        if commands % 2 == 1 { _ = node.submit(.add(1), to: Self.register + 1) }
         nodes[index] = node
     }
 
@@ -257,10 +308,16 @@ struct ExploredState {
         guard var node = nodes[index] else { return [] }
         var output = ConsensusOutput()
         _ = node.holder.consensus.poll(into: &output)
+        while !output.writes.isEmpty {
+            let write: StorageWrite = output.writes.removeFirst()
+            disks[index].apply(write)
+            node.holder.consensus.finishWrite(write.id, isStored: true, now: node.now)
+            _ = node.holder.consensus.poll(into: &output)
+        }
         let misacknowledged = output.messages.lazy
             .compactMap { Acknowledgments.epoch(of: $0.bytes) }
             .first { $0 < node.holder.consensus.promised }
-        for message in output.messages { send(message, from: index) }
+        for message in output.messages { send(message, from: node) }
         for case .completed(let ticket, .success(let completion)) in output.events {
             guard let (expected, value) = node.waiting.removeValue(forKey: ticket) else { continue }
             var reader = ByteReader(completion.result.raw)
@@ -278,7 +335,7 @@ struct ExploredState {
         let seen = Observation(
             node.holder.consensus,
             tag: node.process.tag,
-            life: Life(node: index, incarnation: 1),
+            life: node.life,
             hashingState: isNew
         )
         if let misacknowledged {
@@ -295,11 +352,18 @@ struct ExploredState {
     }
 
     /// What is sent anew takes the place of what it repeats: the older one is lost.
-    private mutating func send(_ message: OutgoingMessage, from index: Int) {
+    private mutating func send(_ message: OutgoingMessage, from node: Node) {
+        let index: Int = node.life.node
         let to = Int(message.to.tag >> 56) - 1
-        guard nodes.indices.contains(to), nodes[to] != nil else { return }
+        guard nodes.indices.contains(to), nodes[to]?.process == message.to else { return }
         let hash: UInt64 = SipHash.hash(words: [UInt64(index), UInt64(to)], suffix: message.bytes)
-        let sent = Message(from: index, to: to, bytes: message.bytes, hash: hash)
+        let sent = Message(
+            sender: node.process,
+            from: index,
+            to: to,
+            bytes: message.bytes,
+            hash: hash
+        )
         flight.removeAll { $0.from == index && $0.to == to && $0.code == sent.code }
         flight.append(sent)
     }

@@ -5,17 +5,28 @@ import MeshWire
 ///
 /// From a room of two or three members that has formed, the explorer tries each choice at each step:
 /// deliver one of the four oldest messages in flight, drop the oldest, let a node's timers fire, let
-/// a client write, crash a node. Nodes are values, so a branch is a copy. There is no common time: a
+/// a client write, crash a node, restart one that has a disk. Nodes are values, so a branch is a copy. There is no common time: a
 /// node's clock moves only when its timers fire, as safety must not depend on clocks.
 ///
 /// A node's state follows from what it was given, so a state of the whole is named by a hash of each
 /// node's inputs and of what is in flight. Choices that concern different receivers give the same
 /// state in either order, and it is visited once.
 package struct Explorer {
+    /// What the members of the room are.
+    package enum Members: String, CaseIterable, Sendable {
+        /// None has a disk.
+        case ephemeral
+        /// All have disks, and so keep their votes and ranks across a restart.
+        case durable
+        /// All have disks, and all but the founder are servers.
+        case servers
+    }
+
     /// What to explore, and how far.
     package struct Options: Sendable {
         /// Members of the room: 2 or 3.
         package var nodes = 2
+        package var members: Members = .ephemeral
         /// Choices in a row.
         package var depth = 12
         /// Distinct states to visit at most; the deepest round is then incomplete.

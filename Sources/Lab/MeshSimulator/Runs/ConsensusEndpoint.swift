@@ -32,6 +32,7 @@ struct ConsensusEndpoint: ~Copyable {
     private var tickets: [Ticket: UInt64] = [:]
     private var sequence: UInt64 = 0
     private let readsStale: Bool
+    private let disk: SimulatedDisk?
     /// The epoch of an acknowledgment below the promise, which must never be.
     private(set) var misacknowledged: Epoch?
 
@@ -41,6 +42,8 @@ struct ConsensusEndpoint: ~Copyable {
     /// room.
     private static let helloPeriod = Duration.seconds(2)
     private static let firstSearch = Duration.milliseconds(250)
+    /// How long a restarted process looks for a quorum, as in the engine.
+    private static let recoveryWindow: Duration = .seconds(2)
 
     init(
         node: Int,
@@ -51,15 +54,19 @@ struct ConsensusEndpoint: ~Copyable {
         policy: PartitionPolicy,
         now: Instant,
         identity other: Int?,
-        ability: UInt8
+        ability: UInt8?,
+        disk: SimulatedDisk?,
+        isServer: Bool
     ) {
+        self.disk = disk
         readsStale = planted == .staleReads
         let isSound = planted == .divergentState && node > 0
         var generator = SeededGenerator(seed: seed).stream(
             "process",
             UInt64(node) << 32 | UInt64(incarnation)
         )
-        let random = ProcessKind.ephemeral.incarnation(random: generator.next())
+        let kind: ProcessKind = disk == nil ? .ephemeral : .durable(store: 0)
+        let random = kind.incarnation(random: generator.next())
         process = ProcessID(
             nodeID: Self.nodeID(UInt16(other ?? node)),
             incarnation: random,
@@ -67,14 +74,12 @@ struct ConsensusEndpoint: ~Copyable {
         )
         var configuration = ConsensusConfiguration(room: .zero)
         configuration.policy = policy
+        let natural: UInt8 = Member.ability(of: process, isServer: isServer)
         consensus = Consensus(
+            simulating: process,
             configuration: configuration,
-            process: process,
-            ability: ability,
+            ability: ability ?? natural,
             machine: RegisterMachine(planted: isSound ? nil : planted, filled: registers),
-            digest: ConsensusProcess.digest,
-            verify: { _ in true },
-            signing: Self.signing(process),
             seed: generator.next(),
             now: now
         )
@@ -84,27 +89,14 @@ struct ConsensusEndpoint: ~Copyable {
     /// The identity of a node: its number.
     private static func nodeID(_ node: UInt16) -> NodeID { NodeID(words: (0, 0, 0, UInt64(node))) }
 
-    /// Signatures that are a digest of who signs what; nobody in a run forges one.
-    private static func signing(_ process: ProcessID) -> Signing {
-        Signing(
-            sign: { signature(process.nodeID, $1) },
-            verify: { $3 == signature($1, $2) }
-        )
-    }
-
-    private static func signature(_ node: NodeID, _ bytes: [UInt8]) -> [UInt8] {
-        var writer = ByteWriter(capacity: 64)
-        let hash = ConsensusProcess.digest(bytes)
-        for word in [node.words.3, hash.words.0, hash.words.1, hash.words.2] {
-            writer.write(word)
-            writer.write(~word)
-        }
-        return writer.bytes
-    }
-
     mutating func handle(_ command: ConsensusProcess.Command, now: Instant) {
         switch command {
         case .create: consensus.create(now: now)
+        case .together(let commands):
+            for command in commands { handle(command, now: now) }
+        case .recover(let state):
+            consensus.recover(state, within: Self.recoveryWindow, now: now)
+            handle(.join, now: now)
         case .join:
             wantsToJoin = true
             search = Self.firstSearch
@@ -127,7 +119,8 @@ struct ConsensusEndpoint: ~Copyable {
                 requiresPrimary: requiresPrimary,
                 origin: Origin(process),
                 sequence: sequence,
-                payload: RegisterMachine.payload(operation, register: register)
+                payload: RegisterMachine.payload(operation, register: register),
+                signature: []
             )
             do {
                 tickets[try consensus.submit(command, now: now)] = request
@@ -163,11 +156,14 @@ struct ConsensusEndpoint: ~Copyable {
         events: inout [ConsensusProcess.Event]
     ) -> Instant? {
         clock = now
+        while let (id, isStored) = disk?.finish(now: now) {
+            consensus.finishWrite(id, isStored: isStored, now: now)
+        }
         drain(now)
         // A follower that has become a leader must not wait out its longer interval.
         if consensus.role == .leader { nextHello = min(nextHello, now + Self.helloPeriod) }
         for (tag, bytes) in large.due(now) { send(.fragment, bytes, toTag: tag) }
-        var deadline = min(nextHello, nextLoss, large.deadline)
+        var deadline = min(nextHello, nextLoss, large.deadline, disk?.deadline ?? .distantFuture)
         if let due = consensusDeadline { deadline = min(deadline, due) }
         // The caller's batch is empty: it has sent what was in it.
         swap(&outgoing, &batch)
@@ -219,7 +215,7 @@ struct ConsensusEndpoint: ~Copyable {
         case .pong: break
         case .hello, .welcome:
             let isInRoom = try reader.read(UInt8.self) == 1
-            if isInRoom, wantsToJoin, consensus.role == .joining {
+            if isInRoom, isSearching {
                 consensus.join(via: sender, now: now)
             }
             // Whoever looks for a room hears of mine at once; others when they are new.
@@ -275,7 +271,7 @@ struct ConsensusEndpoint: ~Copyable {
 
     private mutating func sayHello(_ now: Instant) {
         switch consensus.role {
-        case .joining where wantsToJoin:
+        case _ where isSearching:
             nextHello = now + search
             search = min(search * 2, Self.helloPeriod)
         // Leaders find each other after a split; the others' words, to all, grow with the square.
@@ -283,6 +279,10 @@ struct ConsensusEndpoint: ~Copyable {
         case .joining, .leader, .suspended, .left: nextHello = now + Self.helloPeriod
         }
         append(.hello, [isInRoom ? 1 : 0], receiver: 0, to: .discovery)
+    }
+
+    private var isSearching: Bool {
+        wantsToJoin && (consensus.role == .joining || consensus.isRecovering)
     }
 
     /// Whether a process that looks for a room may join through this one.
@@ -295,6 +295,15 @@ struct ConsensusEndpoint: ~Copyable {
 
     private mutating func drain(_ now: Instant) {
         consensusDeadline = consensus.poll(into: &output)
+        for write in exchange(&output.writes, with: []) {
+            let isReplicated: Bool = consensus.view?.voters.count ?? 0 >= 3
+            disk?.begin(
+                write,
+                head: consensus.marks.head.index,
+                isReplicated: isReplicated,
+                now: now
+            )
+        }
         guard !output.messages.isEmpty || !output.events.isEmpty else { return }
         for message in output.messages {
             if let epoch = Acknowledgments.epoch(of: message.bytes), epoch < consensus.promised {

@@ -13,6 +13,10 @@ package final class ConsensusProcess: MeshProcess {
         case create
         /// Become a member as soon as somebody is heard.
         case join
+        /// Go on from a predecessor's disk, and return to the room.
+        case recover(RecoveredState)
+        /// Do all of these in one turn, so that the submissions among them share a signature.
+        case together([Command])
         /// Become a member by this process.
         case joinVia(ProcessID)
         /// Leave gracefully.
@@ -65,7 +69,9 @@ package final class ConsensusProcess: MeshProcess {
         policy: PartitionPolicy = .available,
         now: Instant,
         identity other: Int? = nil,
-        ability: UInt8 = 0
+        ability: UInt8? = nil,
+        disk: SimulatedDisk? = nil,
+        isServer: Bool = false
     ) {
         endpoint = ConsensusEndpoint(
             node: node,
@@ -76,7 +82,9 @@ package final class ConsensusProcess: MeshProcess {
             policy: policy,
             now: now,
             identity: other,
-            ability: ability
+            ability: ability,
+            disk: disk,
+            isServer: isServer
         )
         process = endpoint.process
     }
@@ -115,6 +123,8 @@ package final class ConsensusProcess: MeshProcess {
             hashingState: hashingState
         )
         seen.misacknowledged = endpoint.misacknowledged
+        seen.voter = process.voter
+        seen.isStale = endpoint.consensus.isStale
         return seen
     }
 

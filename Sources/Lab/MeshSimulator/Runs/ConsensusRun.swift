@@ -23,6 +23,9 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
     private var appliedThrough: [Epoch: UInt64] = [:]
 
     private var once = ExactlyOnce()
+    private var votes: ServerVotes = ServerVotes()
+    /// What one step of the workload asks of its process.
+    private var turn: [ConsensusProcess.Command] = []
 
     private static let sharedRegister: UInt64 = 1
     private static let counter: UInt64 = 2
@@ -62,8 +65,13 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             planted: options.planted,
             policy: policy,
             now: now,
-            identity: cluster.identity(life.node)
+            identity: cluster.identity(life.node),
+            disk: cluster.disk(of: life.node),
+            isServer: cluster.servers.contains(life.node)
         )
+        if process.process.isDurable, cluster.servers.contains(life.node) {
+            votes.noteServer(process.process)
+        }
         lives[Origin(process.process)] = life
         return process
     }
@@ -82,7 +90,11 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
     }
 
     override func rejoin(_ index: Int) throws(Violation) {
-        try check(world.perform(.join, on: index))
+        let state: RecoveredState? = try RecoveredState(
+            registers: cluster.disk(of: index)?.contents ?? StoredState(),
+            planted: options.planted == .divergentState && index > 0 ? nil : options.planted
+        )
+        try check(world.perform(state.map { .recover($0) } ?? .join, on: index))
     }
 
     override func adoptPrimary(_ index: Int) throws(Violation) {
@@ -100,6 +112,11 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
     }
 
     override func unfinished() -> String? {
+        for process in world.nodes.compactMap(\.process)
+        where process.role == .leader && process.consensus.isPrimary {
+            guard let view = process.consensus.view else { continue }
+            if let obstacle = votes.obstacle(in: view, formerMembers: []) { return obstacle }
+        }
         // Sequenced by a primary that is no more, a command that requires one waits on.
         let isPrimary = world.nodes.contains { $0.process?.consensus.isPrimary == true }
         let due = pending.filter { item in  // order: only the least is looked at
@@ -186,6 +203,12 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             note(command, at: position)
             try once.apply(command, result, at: position, history.branches)
         case .consensus(.roleChanged(let role)): world.note("role \(role)", node: life.node)
+        case .consensus(.viewUsable):
+            guard let process = world.nodes[life.node].process, process.consensus.isPrimary,
+                let view = process.consensus.view
+            else { break }
+            if cluster.hasDemoted { votes.allowShrinking() }
+            try votes.check(view)
         case .consensus: break
         case .completed(let request, let result):
             guard let (_, kind) = pending.removeValue(forKey: request) else {
@@ -232,7 +255,8 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
     private func complete(_ kind: Request, _ completion: Completion, _ life: Life) throws(Violation)
     {
         let position = completion.position
-        let holders = try acknowledged(position, to: life)
+        let isStored: Bool = world.nodes[life.node].process?.consensus.view?.isDurable == true
+        let holders = try acknowledged(position, to: life, isStored: isStored)
         switch kind {
         case .write(let write): writes.acknowledge(write, at: position, holders: holders)
         case .compareAndSet(let expected, let value):
@@ -258,12 +282,19 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
 
     override func work(_ index: Int) throws(Violation) {
         guard let process = world.nodes[index].process, process.role != .left else { return }
+        let count: Int = draw.happens(0.2) ? draw.pick([2, 3, 5]) : 1
+        for _ in 0..<count { addOperation(of: process, on: index) }
+        guard !turn.isEmpty else { return }
+        try check(world.perform(.together(exchange(&turn, with: [])), on: index))
+    }
+
+    private func addOperation(of process: ConsensusProcess, on index: Int) {
         switch draw.next() % 10 {
         case 0..<6:
             let key = Int(draw.next() % 4)
-            if key < 3 { return try write(index, key: key) }
+            if key < 3 { return write(index, key: key) }
             let number = takeNumber()
-            try submit(
+            submit(
                 .add(number),
                 to: Self.counter,
                 .add(requiresPrimary: number % 2 == 0),
@@ -272,7 +303,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
         case 6..<8:
             let expected = process.consensus.machine.value(Self.sharedRegister)
             let value = takeNumber()
-            try submit(
+            submit(
                 .compareAndSet(expected: expected, value),
                 to: Self.sharedRegister,
                 .compareAndSet(expected: expected, value: value),
@@ -280,14 +311,14 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             )
         default:
             guard process.role != .joining else { return }
-            try read(index)
+            read(index)
         }
     }
 
-    private func write(_ index: Int, key: Int) throws(Violation) {
+    private func write(_ index: Int, key: Int) {
         let write = AcknowledgedWrites.Write(writer: life(index), key: key, number: takeNumber())
         let register = Self.register(write.writer, key)
-        try submit(.write(write.number), to: register, .write(write), on: index)
+        submit(.write(write.number), to: register, .write(write), on: index)
     }
 
     private func submit(
@@ -295,7 +326,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
         to register: UInt64,
         _ request: Request,
         on index: Int
-    ) throws(Violation) {
+    ) {
         let id = take(request, index)
         remark = "\(operation) to \(hexadecimal(register))"
         requests[RegisterMachine.payload(operation, register: register)] = id
@@ -313,11 +344,11 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             request: id,
             requiresPrimary: requiresPrimary
         )
-        try check(world.perform(command, on: index))
+        turn.append(command)
     }
 
     /// Reads what several write, what all add to, and one register more, of a single writer.
-    private func read(_ index: Int) throws(Violation) {
+    private func read(_ index: Int) {
         var registers = [Self.sharedRegister, Self.counter]
         let known = history.registers
         if !known.isEmpty { registers.append(known[Int(nextRequest % UInt64(known.count))]) }
@@ -327,7 +358,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             history.call(id * 4 + UInt64(offset), .read, on: register, by: life(index))
         }
         reads.begin(id)
-        try check(world.perform(.read(request: id), on: index))
+        turn.append(.read(request: id))
     }
 
     private func take(_ request: Request, _ index: Int) -> UInt64 {

@@ -21,7 +21,7 @@ package struct Swarm: Sendable {
         case orderedJitter, slots
         // These and `move` are drawn for a ``Shape/hosts`` run.
         case multihoming, firewall, limits, absence, returns
-        // So are these; those after `disks` need it.
+        // So are these; those after `disks` need it. A wide run has `disks`, `powerCut` and `servers` too.
         case icmp, removal, disks, diskFaults, powerCut, hungDisk, rollback, servers
     }
 
@@ -124,6 +124,10 @@ package struct Swarm: Sendable {
         }
         if hasHosts, generator.mixed("swarm.returns") < 25 { classes.append(.returns) }
         if isWide { classes += Self.wideClasses.filter { _ in shape.happens(0.3) } }
+        if isWide, generator.mixed("swarm.disks") < 50 {
+            classes +=
+                [.disks] + [.powerCut, .servers].filter { generator.mixed("swarm.\($0)") < 60 }
+        }
         if isWide, generator.mixed("swarm.icmp") < 25 { classes.append(.icmp) }
         if let allowed { classes = classes.filter { allowed.contains($0) } }
         safety = start...(start + length)

@@ -61,6 +61,8 @@ package final class SimulatedCluster<Process: MeshProcess> {
         clones.first { $0.machine == index }?.node ?? index
     }
 
+    func disk(of index: Int) -> SimulatedDisk? { disks[index] }
+
     /// Returns how many disks have held the log up to an index.
     func diskCount(holding index: UInt64) -> Int { disks.values.count { $0.highestIndex >= index } }
 
@@ -193,7 +195,7 @@ extension SimulatedCluster where Process == EngineProcess {
             )
         } catch {
             let detail: String = "\(life(index)) cannot read its own: \(error)"
-            throw Violation("a disk holds a whole state", detail)
+            throw Violation(SimulatedDisk.invariant, detail)
         }
     }
 }

@@ -10,6 +10,8 @@ package final class SimulatedDisk {
         let due: Instant
     }
 
+    static let invariant: String = "a disk holds a whole state"
+
     private static let usualLatency: Duration = .milliseconds(2)
     private static let historyLimit: Int = 100
 
