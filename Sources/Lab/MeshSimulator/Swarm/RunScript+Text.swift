@@ -42,7 +42,7 @@ extension RunScript {
             "faults \(Self.text(safety.lowerBound)) to \(Self.text(safety.upperBound))",
             healed.isPerfect ? "healed" : "healed \(healed)", "returns \(returns ? "yes" : "no")",
         ]
-        if policy != .available { lines.append("policy \(policy)") }
+        lines.append("policy \(policy)")
         if !disks.isEmpty { lines.append("disks " + disks.map { "n\($0)" }.joined(separator: " ")) }
         if !servers.isEmpty {
             lines.append("servers " + servers.map { "n\($0)" }.joined(separator: " "))
@@ -164,7 +164,7 @@ extension RunScript {
         case "policy":
             guard let named = PartitionPolicy(rest) else {
                 throw Trouble(
-                    reason: "expected `policy majority` or `policy majority survivor 5000`"
+                    reason: "expected `policy available`, `policy majority` or `policy majority survivor 5000`"
                 )
             }
             policy = named
