@@ -74,9 +74,7 @@ extension Engine {
         guard runtime.isUsable else { return }
         guard lifecycle.isMember else { return transition(.usable, now: now) }
         // A node that has waited for a majority is in its first view only now.
-        if runtime.consensus.machine.member(process)?.profile.isEmpty == true {
-            showProfile(for: nil, now: now)
-        }
+        if runtime.lacksProfile { showProfile(for: nil, now: now) }
     }
 
     // MARK: Results

@@ -20,6 +20,8 @@ final class RoomRuntime {
     private var base: RoomRecord
     private var observer: RoomObserver = RoomObserver(seen: .empty)
     private var operations: Operations = Operations()
+    /// The number of the last command that set this process's profile.
+    private var profileSequence: UInt64 = 0
     private var leases: Leases = Leases()
     private var upkeep: Upkeep = Upkeep()
 
@@ -185,6 +187,12 @@ final class RoomRuntime {
     /// The requests that have no answer yet, oldest first.
     var waitingRequests: [(request: RequestID, isRead: Bool)] { operations.waitingRequests }
 
+    /// Whether the room shows no profile of this process, and none is on its way.
+    var lacksProfile: Bool {
+        operations.isAnswered(profileSequence)
+            && consensus.machine.member(process)?.profile.isEmpty == true
+    }
+
     /// Gives a command to consensus; without a request, nobody waits for the answer.
     @discardableResult
     func sequence(
@@ -207,6 +215,7 @@ final class RoomRuntime {
         )
         do {
             operations.submitted(try consensus.submit(record, now: now), request: request)
+            if command.type == .setProfile { profileSequence = record.sequence }
             return nil
         } catch {
             return .refused(error)
