@@ -1,5 +1,5 @@
 package import MeshCrypto
-import MeshWire
+package import MeshWire
 
 /// The limits and times of an endpoint's handshakes and keys.
 ///
