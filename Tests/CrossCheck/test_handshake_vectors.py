@@ -168,7 +168,7 @@ def handshake(mode):
 @pytest.mark.parametrize("mode", MODES)
 def test_the_description_gives_the_implementations_datagrams(mode):
     values = handshake(mode)
-    lines = (ROOT / f"Tests/CrossCheck/handshake-{mode}.txt").read_text().splitlines()
+    lines = (ROOT / f"Tests/CrossCheck/Handshakes/{mode}.txt").read_text().splitlines()
     assert [f"{name} {values[name].hex()}" for name in ("HS1", "HS2", "HS3", "DATA")] == lines
 
 

@@ -20,7 +20,7 @@ struct DiscoveryTests {
         var source = SeededSecrets(seed: 8)
         let datagram = Self.key.seal(Self.beacon, from: &source)
         #expect(datagram.count == 96)
-        #expect(datagram[..<8] == [0x20, 17, 0, 0, 0, 0, 0, 0])
+        #expect(datagram[..<8] == [0x20, 18, 0, 0, 0, 0, 0, 0])
         let opened = Self.key.open(datagram.raw)
         #expect(opened == Self.beacon)
         let again = Self.key.seal(Self.beacon, from: &source)
@@ -94,14 +94,14 @@ struct DiscoveryTests {
     func inviteBeacon(beacon: InviteBeacon) throws {
         let bytes = beacon.encode()
         let expected: [UInt8] =
-            [0x21, 17, 1, 0, 0, 0, 0, 0] + fill(0x33, 16)
+            [0x21, 18, 1, 0, 0, 0, 0, 0] + fill(0x33, 16)
             + [beacon.slot, beacon.mode.rawValue] + [
                 UInt8(beacon.port & 255), UInt8(beacon.port >> 8),
             ]
             + fill(0, 36)
         #expect(bytes == expected)
         #expect(try InviteBeacon(bytes: bytes) == beacon)
-        #expect(InviteBeacon.version(bytes: bytes) == 17)
+        #expect(InviteBeacon.version(bytes: bytes) == 18)
         for offset in [0, 1] + Array(3..<8) {
             var damaged = bytes
             damaged[offset] ^= 0x40
@@ -140,7 +140,7 @@ struct DiscoveryTests {
     func probe() throws {
         let probe = InviteProbe(nonce: KnownRun.clientNonce)
         let bytes = probe.encode()
-        #expect(bytes == [0x22, 17, 0, 0, 0, 0, 0, 0] + fill(0x44, 16) + fill(0, 40))
+        #expect(bytes == [0x22, 18, 0, 0, 0, 0, 0, 0] + fill(0x44, 16) + fill(0, 40))
         #expect(try InviteProbe(bytes: bytes) == probe)
         for offset in 0..<8 {
             var damaged = bytes

@@ -21,7 +21,7 @@ struct HandshakeVectorTests {
         let text = [("HS1", run.first), ("HS2", run.second), ("HS3", run.third), ("DATA", data)]
             .map { "\($0) \(hexadecimal($1))\n" }.joined()
         let file = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../CrossCheck/handshake-\(mode).txt").standardized
+            .appending(path: "../CrossCheck/Handshakes").appending(path: "\(mode).txt").standardized
         if ProcessInfo.processInfo.environment["HUDDLE_REWRITE"] != nil {
             try text.write(to: file, atomically: true, encoding: .utf8)
         }

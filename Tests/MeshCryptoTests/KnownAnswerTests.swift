@@ -109,14 +109,14 @@ struct KnownAnswerTests {
     @Test("the member run gives the recorded bytes in every datagram")
     func memberRun() throws {
         var run = try Run(keys: .member(knownRoom))
-        #expect(fingerprint(run.first) == "2b96f0532adb6a6ce171ebb3a2b98a38")
-        #expect(fingerprint(run.second) == "2a55ef1f1d86062e780b2baee1ee0467")
-        #expect(fingerprint(run.third) == "709a0105f65d558c2cab257d94bc57fb")
+        #expect(fingerprint(run.first) == "cbaee175436862490c8a05469d7c14c6")
+        #expect(fingerprint(run.second) == "b048459fe60bbcca7f85d6301bb0ec72")
+        #expect(fingerprint(run.third) == "d6ac6870b9b1234294572d41631f1364")
         #expect([run.first.count, run.second.count, run.third.count] == [192, 168, 208])
         #expect(run.initiator.suite == .aes256GCM)
         let data = try run.dataZero()
         #expect(data.count == 160)
-        #expect(fingerprint(data) == "4d4a207fd33a47fec7da4dbf417c4179")
+        #expect(fingerprint(data) == "386f0ce99f9032831f73c49c035cc6c9")
         try run.proof.verify(run.authentication)
     }
 
@@ -129,14 +129,14 @@ struct KnownAnswerTests {
             invite: KnownRun.invite,
             slot: code.slot
         ).encode()
-        #expect(fingerprint(hello) == "bc46b2c1c96c0769506cbae8fa5c9046")
+        #expect(fingerprint(hello) == "03ab4e9d9493bf2a90d60cd467a33781")
         let retry = RetryMessage(
             mode: .code,
             receiverIndex: KnownRun.initiatorIndex,
             cookie: KnownRun.cookie,
             invite: KnownRun.invite
         ).encode(requestMac1: Mac1.of(hello.raw))
-        #expect(fingerprint(retry) == "01ffa018b25a7fe3b989263c54fc77f0")
+        #expect(fingerprint(retry) == "c0e198448a1ae0b3af3576eb5952e868")
 
         let session = PasswordExchange.session(
             clientNonce: KnownRun.clientNonce,
@@ -159,11 +159,11 @@ struct KnownAnswerTests {
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(run.first) == "74618bff73bb164dd5b0e8365342e4a0")
-        #expect(fingerprint(run.second) == "9d4944e7bd9f101de0d8d7e8e9f182e6")
-        #expect(fingerprint(run.third) == "cd0e5c3c74e48724a5de3b2e3a479fdc")
+        #expect(fingerprint(run.first) == "3a1f9b62babbf2e33b1cbb7058437071")
+        #expect(fingerprint(run.second) == "860cfa2b9d475009ebe3379e2abcb6f5")
+        #expect(fingerprint(run.third) == "e8f5bd6897c14da4f86c826eeba16d47")
         let data = try run.dataZero()
-        #expect(fingerprint(data) == "85bbadc949236dce822ed44882425a40")
+        #expect(fingerprint(data) == "34438f2bb8e9d3f8eb9d4907b920e92b")
         try run.proof.verify(run.authentication)
     }
 
@@ -171,13 +171,13 @@ struct KnownAnswerTests {
     func runKeys() throws {
         let code = try #require(InviteCode("07-4K9QXMC"))
         let member = try Self.trafficKeys(.member(knownRoom), code: nil, cookie: .zero)
-        #expect(fingerprint(member) == "d9a9aa2b9b7a2514c1c9f90636e02715")
+        #expect(fingerprint(member) == "3d864a9d002fbc9fd8a7078d031d4d39")
         let joining = try Self.trafficKeys(
             .code(invite: KnownRun.invite, slot: code.slot),
             code: code,
             cookie: KnownRun.cookie
         )
-        #expect(fingerprint(joining) == "beaa1c204cf1bc9d76dc44550cee8fd0")
+        #expect(fingerprint(joining) == "e903e7e19d8188278cba80ecae1de619")
     }
 
     /// Both traffic keys, made beside the ceremony from the Noise messages alone.

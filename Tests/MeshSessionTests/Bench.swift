@@ -4,7 +4,7 @@ import MeshWire
 
 /// A room on the bench: a state, a log that grows, processes by letter.
 struct Bench {
-    var room = RoomState(digest: Bench.digest)
+    var room = RoomState(digest: Bench.digest, pageDigest: Bench.pageDigest)
     /// The rules that the next views name.
     var rules: RulesVersion
     /// What happened, to be applied again by another replica.
@@ -42,6 +42,11 @@ struct Bench {
             (0..<8).map { UInt8(truncatingIfNeeded: word >> (8 * $0)) }
         }
         return Digest(out) ?? .zero
+    }
+
+    /// A hash that is fast enough for a full room.
+    static func pageDigest(_ bytes: [UInt8]) -> Digest {
+        Digest(words: (SipHash.hash(bytes.raw), 0, 0, 0))
     }
 
     /// A room with A, B and C, led by A, and no session.
@@ -99,6 +104,14 @@ struct Bench {
         let position = next()
         history.append(.command(record, position))
         return room.result(of: record, at: position)
+    }
+
+    /// Adds keys to the session until it has `count`.
+    mutating func fill(to count: Int) {
+        for start in stride(from: current?.values.count ?? 0, to: count, by: ValueEdit.countLimit) {
+            let numbers = start..<min(start + ValueEdit.countLimit, count)
+            apply(.edit(numbers.map { ValueEdit(key: "k\(1_000_000 + $0)", value: [1]) }))
+        }
     }
 
     /// What changed since the last call.

@@ -155,7 +155,7 @@ import Testing
     @Test("the numbers of the commands are those of the table — 30-consensus §12") func numbers() {
         let numbers = CommandType.allCases.map(\.rawValue)
         #expect(
-            numbers == [0x01, 0x04] + Array(0x10...0x1b) + Array(0x20...0x2d)
+            numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x2d)
                 + [0x30, 0x31, 0x32, 0x33, 0x38, 0x40, 0x101, 0x102, 0x103, 0x104, 0x105, 0x106]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))

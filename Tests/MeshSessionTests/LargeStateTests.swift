@@ -9,7 +9,11 @@ struct LargeStateTests {
     private func joined(_ limits: RetentionLimits = .standard) throws -> Bench {
         var bench = Bench.joined()
         let snapshot = bench.room.snapshot()
-        bench.room = RoomState(retention: limits, digest: Bench.digest)
+        bench.room = RoomState(
+            retention: limits,
+            digest: Bench.digest,
+            pageDigest: Bench.pageDigest
+        )
         try bench.room.restore(from: snapshot.raw)
         _ = bench.events()
         return bench
@@ -44,7 +48,7 @@ struct LargeStateTests {
     /// Restores a state as a joiner does, from its snapshot and the bytes of its pages.
     private func copy(of room: RoomState, _ limits: RetentionLimits = .standard) throws -> RoomState
     {
-        var copy = RoomState(retention: limits, digest: Bench.digest)
+        var copy = RoomState(retention: limits, digest: Bench.digest, pageDigest: Bench.pageDigest)
         let pages = PageSet(try room.pages.map { try copy.page(decoding: $0.bytes) })
         try copy.restore(from: room.snapshot().raw, pages: pages.lookUp)
         #expect(copy.snapshot() == room.snapshot())

@@ -94,7 +94,7 @@ struct LeaseTests {
     func snapshot() throws {
         var bench = Bench.joined()
         bench.apply(.put(key: "a", value: [1]))
-        #expect(bench.room.snapshot().first == 1)
+        #expect(bench.room.snapshot()[2] == 1)
         bench.apply(ephemeral("b"))
         bench.apply(.addAttachment(JournalTests.entry(1)))
         for process in [c, b] { bench.apply(.requestLock(name: "x", number: 1), by: process) }
@@ -128,10 +128,12 @@ struct LeaseTests {
     @Test("a value for which ephemeral ones leave no space is a conflict")
     func fullTable() throws {
         var split = MergeTests.Split()
-        for number in 0..<Limits.valueKeys { split.winner.apply(ephemeral("\(number)")) }
+        split.winner.fill(to: Limits.valueKeys - 1)
+        // The first 1,024 do not count.
+        for number in 0...1024 { split.winner.apply(ephemeral("\(number)")) }
         split.loser.apply(.put(key: "late", value: [1]), by: c)
         let room = try split.merge().room
-        #expect(room.session(Bench.session)?.values.entries.count == Limits.valueKeys)
+        #expect(room.session(Bench.session)?.values.count == Limits.valueKeys + 1024)
         #expect(room.conflicts.conflicts.map(\.key) == ["late"])
     }
 }

@@ -17,6 +17,12 @@ import Testing
         )
     }
 
+    /// An arbiter's answer that was decided on the log as it is.
+    private static func answer(_ byte: UInt8, to move: MoveID, in bench: Bench) -> RoomCommand {
+        let basis = DecisionBasis(bench.current?.log.head ?? .start, allowsAppends: false)
+        return entry(byte, answers: move).based(on: basis)
+    }
+
     @Test("entries have places in the order of the log, whoever appends, and all hear of them")
     func order() throws {
         var bench = Bench.joined()
@@ -62,7 +68,7 @@ import Testing
         var bench = Bench.joined()
         for number in 0..<1100 { bench.apply(Self.entry(UInt8(number & 255)), by: Bench.a) }
         let move = MoveID(participant: bench.id(Bench.b), number: 7)
-        bench.apply(Self.entry(9, answers: move), by: Bench.a)
+        bench.apply(Self.answer(9, to: move, in: bench), by: Bench.a)
         var other = RoomState(digest: Bench.digest)
         let bytes = bench.room.snapshot()
         try other.restore(from: bytes.raw)
@@ -88,17 +94,17 @@ import Testing
         let (a, b, c) = (bench.id(Bench.a), bench.id(Bench.b), bench.id(Bench.c))
         func move(_ number: UInt64) -> MoveID { MoveID(participant: b, number: number) }
         #expect(
-            bench.apply(Self.entry(1, answers: move(5)), by: Bench.c)
+            bench.apply(Self.answer(1, to: move(5), in: bench), by: Bench.c)
                 == .refused(.notLead(holder: a))
         )
         #expect(
-            bench.apply(Self.entry(1, answers: move(5)), by: Bench.a)
+            bench.apply(Self.answer(1, to: move(5), in: bench), by: Bench.a)
                 == .appended(index: 0, version: bench.last)
         )
         _ = bench.events()
         for number in [UInt64(4), 5] {
             #expect(
-                bench.apply(Self.entry(1, answers: move(number)), by: Bench.a)
+                bench.apply(Self.answer(1, to: move(number), in: bench), by: Bench.a)
                     == .refused(.moveDecided)
             )
             #expect(
@@ -111,12 +117,15 @@ import Testing
         #expect(bench.current?.log.nextIndex == 1)
         let foreign = MoveID(participant: Self.stranger, number: 1)
         #expect(
-            bench.apply(Self.entry(1, answers: foreign), by: Bench.a)
+            bench.apply(Self.answer(1, to: foreign, in: bench), by: Bench.a)
                 == .refused(.noSuchParticipant(Self.stranger))
         )
         // The numbers of one are not those of another.
         #expect(
-            bench.apply(Self.entry(1, answers: MoveID(participant: c, number: 1)), by: Bench.a)
+            bench.apply(
+                Self.answer(1, to: MoveID(participant: c, number: 1), in: bench),
+                by: Bench.a
+            )
                 == .appended(index: 1, version: bench.last)
         )
     }
@@ -128,14 +137,16 @@ import Testing
         let move = MoveID(participant: bench.id(Bench.c), number: 1)
         bench.install([Bench.b, Bench.c])
         #expect(bench.current?.arbiter == b)
-        bench.apply(Self.entry(1, answers: move), by: Bench.b)
+        bench.apply(Self.answer(1, to: move, in: bench), by: Bench.b)
         bench.install([Bench.a, Bench.b, Bench.c])
         #expect(bench.current?.arbiter == a)
-        #expect(bench.apply(Self.entry(2, answers: move), by: Bench.a) == .refused(.moveDecided))
+        #expect(
+            bench.apply(Self.answer(2, to: move, in: bench), by: Bench.a) == .refused(.moveDecided)
+        )
         #expect(bench.current?.log.entries.map(\.payload) == [[1]])
         bench.apply(.setLeadMode(.none), by: Bench.a)
         let next = MoveID(participant: move.participant, number: 2)
-        #expect(bench.apply(Self.entry(2, answers: next), by: Bench.a) == .refused(.noLead))
+        #expect(bench.apply(Self.answer(2, to: next, in: bench), by: Bench.a) == .refused(.noLead))
     }
 
     @Test(

@@ -58,20 +58,25 @@ import Testing
 
     @Test("a session exceeds the room's session count or size", arguments: [0, 60])
     func valuesOfADroppedSessionAreListed(largeValues: Int) throws {
-        func start(_ number: UInt8, in bench: inout Bench, by process: ProcessID) throws {
+        func start(
+            _ number: UInt8,
+            in bench: inout Bench,
+            by process: ProcessID,
+            values: Int
+        ) throws {
             let id: SessionID = try #require(SessionID(Array(repeating: number, count: 16)))
             bench.apply(.startSession(.init(activity: .chess)), session: id, by: process)
             bench.apply(.join(nonce: 0), session: id, by: process)
-            for key in 0...largeValues {
+            for key in 0..<values {
                 let value: [UInt8] = Array(repeating: number, count: 16_000)
                 bench.apply(.put(key: "\(key)", value: value), session: id, by: process)
             }
         }
         var split: Split = Split()
-        for number: UInt8 in 20..<(largeValues == 0 ? 35 : 28) {
-            try start(number, in: &split.winner, by: Bench.a)
+        for number: UInt8 in 20..<(largeValues == 0 ? 35 : 22) {
+            try start(number, in: &split.winner, by: Bench.a, values: largeValues == 0 ? 1 : 2080)
         }
-        try start(50, in: &split.loser, by: Bench.c)
+        try start(50, in: &split.loser, by: Bench.c, values: largeValues + 1)
         #expect(listed(try split.merge().room) == Array(repeating: 50, count: largeValues + 1))
     }
 

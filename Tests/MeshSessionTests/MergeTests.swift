@@ -55,9 +55,13 @@ import Testing
                 )
             )
             // A replica that came by a snapshot takes the plan over alike.
-            var other = RoomState(digest: Bench.digest)
-            try other.restore(from: room.snapshot().raw)
+            var other = RoomState(digest: Bench.digest, pageDigest: Bench.pageDigest)
+            try other.restore(from: room.snapshot().raw, pages: PageSet(room.pages).lookUp)
             let next = Position(epoch: position.epoch, index: position.index + 1)
+            for page in plan.pages {
+                room.stage(page, at: position)
+                other.stage(page, at: position)
+            }
             room.merge(plan.patch, buried: [], at: next)
             other.merge(plan.patch, buried: [], at: next)
             #expect(room.snapshot() == other.snapshot())

@@ -1,8 +1,9 @@
 import MeshConsensus
-import MeshSession
 import MeshWire
 import TestSupport
 import Testing
+
+@testable import MeshSession
 
 @Suite("Replicas") struct ReplicationTests {
     @Test(
@@ -159,9 +160,11 @@ import Testing
                 session: generator.happens(0.9) ? Bench.session : Bench.other,
                 payload: payload
             )
-            let before = bench.room.snapshot()
+            var before = bench.room
             let result = bench.apply(record)
-            if !result.isAccepted { #expect(bench.room.snapshot() == before) }
+            // Any entry may free an import that can no longer commit.
+            if bench.room.pendingImport == nil { before.pendingImport = nil }
+            if !result.isAccepted { #expect(bench.room.snapshot() == before.snapshot()) }
         }
     }
 

@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshSession
 import MeshWire
 import Testing
@@ -24,15 +25,16 @@ import Testing
     func edit() {
         var bench = Bench.joined()
         bench.apply(.put(key: "old", value: [1]))
+        bench.fill(to: Limits.valueKeys - 9)
         _ = bench.events()
         let before = bench.room.snapshot()
-        let edits = (0..<Limits.valueKeys).map { ValueEdit(key: "k\($0)", value: [2]) }
+        let edits = (0..<10).map { ValueEdit(key: "k\($0)", value: [2]) }
         #expect(bench.apply(.edit(edits)) == .refused(.full(.keys, limit: Limits.valueKeys)))
         #expect(bench.room.snapshot() == before)
         let result = bench.apply(.edit(edits + [ValueEdit(key: "old", value: nil)]))
         #expect(result == .stored(version: bench.last))
         #expect(bench.current?.values["old"] == nil)
-        #expect(bench.events().count == Limits.valueKeys + 1)
+        #expect(bench.events().count == 11)
     }
 
     @Test("compare-and-set writes only what it expected, and names the present version")
@@ -180,9 +182,10 @@ import Testing
 
     @Test("tables refuse the one that is too much, by name and limit") func tables() {
         var bench = Bench.joined()
-        for key in 0..<1024 { bench.apply(.add(key: "\(key)", amount: 1)) }
+        bench.apply(.add(key: "7", amount: 1))
+        bench.fill(to: 100_000)
         let keys = bench.apply(.add(key: "one more", amount: 1))
-        #expect(keys == .refused(.full(.keys, limit: 1024)))
+        #expect(keys == .refused(.full(.keys, limit: 100_000)))
         let again = bench.apply(.add(key: "7", amount: 1))
         #expect(again.isAccepted, "a key that is there can still change")
 
@@ -197,8 +200,9 @@ import Testing
         #expect(sessions == .refused(.full(.sessions, limit: 16)))
     }
 
-    @Test("the bytes of a session and of the room are bounded") func bytes() throws {
-        var bench = Bench.joined()
+    @Test("the bytes of a session and of the room are bounded in old logs too") func bytes() throws
+    {
+        var bench = Bench.joined(rules: .initial)
         let value = [UInt8](repeating: 1, count: 16_384)
         var sessionIsFull = false
         for number in 0..<64 {
