@@ -74,7 +74,7 @@ struct InventoryTests {
 
     @Test("a stocktaking on a side that loses the merge reaches every member and a slow display")
     func stocktaking() async throws {
-        let stage = try await Stage(3, isDurable: true)
+        let stage = try await Stage(3, .available, isDurable: true)
         try await stage.run(0) {
             _ = try await $0.values.import(Self.stock(9, articles: 40_000), isReplacing: false)
         }

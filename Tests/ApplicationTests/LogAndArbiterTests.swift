@@ -59,7 +59,7 @@ struct LogAndArbiterTests {
         arguments: [(3, 5), (10, 20), (20, 20), (20, 0), (4, 20), (3, 30)]
     )
     func rollback(counts: (lost: Int, won: Int)) async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         let entries = Box<[LogEntry]>([])
         let isWarned = Box(false)
         try await stage.start(2) { session in

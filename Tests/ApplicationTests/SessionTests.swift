@@ -11,7 +11,7 @@ struct SessionTests {
 
     @Test("readers go on when both sides of a partition have started the session")
     func startedTwice() async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         await stage.isolate(2)
         let loser = try await stage.run(2, in: "chat") { await $0.messages() }
         let winner = try await stage.run(0, in: "chat") { await $0.messages() }

@@ -157,7 +157,7 @@ struct DamagedDiskTests {
 
     @Test("a leader whose disk hangs steps aside, says why, and returns")
     func hung() throws {
-        let room = try Household(["ada", "bob"])
+        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "available"])
         try room[0].shell(
             """
             cc -shared -fPIC -o stall.so -xc - <<'END'

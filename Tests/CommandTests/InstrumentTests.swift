@@ -3,11 +3,14 @@ import Testing
 
 @Suite("huddle ping, perf, top, fault, lab relay and metrics", .sideBySide)
 struct InstrumentTests {
-    private func withRoom(_ body: (_ ada: Home, _ ben: Home) throws -> Void) throws {
+    private func withRoom(
+        options: String = "",
+        _ body: (_ ada: Home, _ ben: Home) throws -> Void
+    ) throws {
         let (ada, ben) = (try Home(), try Home())
         defer { for home in [ada, ben] { home.remove() } }
         let link = try ada.shell(
-            "huddle up --loopback --detach --name ada >&2; huddle invite --link"
+            "huddle up --loopback --detach --name ada \(options) >&2; huddle invite --link"
         )
         try ben.shell("huddle up --loopback --detach --no-room --name ben")
         try ben.shell("huddle join '\(link.dropLast())'")
@@ -83,7 +86,7 @@ struct InstrumentTests {
 
     @Test("a cut follows a peer that restarts on another port, until it is removed")
     func cut() throws {
-        try withRoom { ada, ben in
+        try withRoom(options: "--room den --policy available") { ada, ben in
             try ada.shell("huddle fault set --partition ben")
             try ben.shell("huddle down; huddle up --loopback --detach")
             // With a slow disk, the node looks for the others for longer than `up` waits.

@@ -58,7 +58,7 @@ struct LongRunningRoomTests {
 
     @Test("a removal that nobody has heard of holds when its author leaves and is invited again")
     func unheardRemoval() throws {
-        let room = try Household(["ada", "bob", "cy"])
+        let room = try Household(["ada", "bob", "cy"], roomOptions: ["--policy", "available"])
         for home in [room[0], room[2]] { try home.shell("huddle down") }
         try room[1].shell("huddle remove cy; huddle leave")
         try room[0].shell(Self.up)
@@ -82,7 +82,7 @@ struct LongRunningRoomTests {
 
     @Test("a node that has lost its database does not replace a backup")
     func lostDatabase() throws {
-        let room = try Household(["ada"])
+        let room = try Household(["ada"], roomOptions: ["--policy", "available"])
         try room[0].shell(
             """
             huddle values set topic tea; huddle values export backup.json; cp backup.json before.json
@@ -109,7 +109,7 @@ struct LongRunningRoomTests {
 
     @Test("members that have all lost their databases do not vouch for each other")
     func lostDatabases() throws {
-        let room = try Household(["ada", "bob"])
+        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "available"])
         try room[0].shell("huddle values set topic tea; huddle values export backup.json")
         for index in 0...1 { try room[index].shell("huddle down") }
         for index in 0...1 { try room[index].shell("rm state/huddle/rooms/*.db*; \(Self.up)") }

@@ -33,7 +33,7 @@ struct MembershipTests {
 
     @Test("a member that was removed while offline brings its writes back with a new invitation")
     func invitedAgain() throws {
-        let room = try Household(["ada", "bob"])
+        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "available"])
         try room[0].eventually("grep -q bob data/huddle/known-keys")
         try room[0].shell("huddle down")
         try room[1].shell("huddle values set late 1; huddle down")

@@ -150,7 +150,7 @@ struct NodeTests {
             anna.remove()
             ben.remove()
         }
-        let up = try anna.up("--name", "anna", "--room", "hall")
+        let up = try anna.up("--name", "anna", "--room", "hall", "--policy", "available")
         let port = try #require(up.json["port"] as? Int, "\(up.errors)")
         let other = try ben.up("--name", "ben", "--no-room")
         let ports = [port, try #require(other.json["port"] as? Int, "\(other.errors)")]

@@ -40,7 +40,7 @@ struct OfflineNameTests {
 
     @Test("a conflict and a removal name a member that has stopped, also after a restart")
     func conflictAuthors() throws {
-        let room = try Household(["ada", "bob"])
+        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "available"])
         try room[0].eventually("huddle peers | grep bob")
         try room[0].shell("huddle fault set --partition bob")
         for (index, value) in ["red", "blue"].enumerated() {

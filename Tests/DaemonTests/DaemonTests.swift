@@ -110,7 +110,7 @@ struct DaemonTests {
 
     @Test("a recipient's progress survives a merge that replaces the file session")
     func progressAfterMerge() async throws {
-        try await Cluster.room(of: 3) { cluster in
+        try await Cluster.room(of: 3, policy: .available) { cluster in
             await cluster.machines[2].stop(.kill)
             try await cluster.run(for: .seconds(2))
             cluster.isolate(0)

@@ -10,7 +10,7 @@ import Testing
 struct LostMessageTests {
     @Test("both ends learn of a partition beyond the grace period", arguments: [0, 1])
     func longPartition(isolated: Int) async throws {
-        try await Cluster.room(of: 3) { cluster in
+        try await Cluster.room(of: 3, policy: .available) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 1))
             var (seen, undelivered): ([String], [String]) = ([], [])
             subscriber.onEvent = { kind, _ in seen.append(kind) }
@@ -40,7 +40,7 @@ struct LostMessageTests {
         "a member that has rejoined behind a partition hears of a message that was addressed to it"
     )
     func formerMember() async throws {
-        try await Cluster.room(of: 3) { cluster in
+        try await Cluster.room(of: 3, policy: .available) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 2))
             var events: [String] = []
             subscriber.onEvent = { kind, _ in events.append(kind) }

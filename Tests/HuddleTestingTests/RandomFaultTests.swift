@@ -98,7 +98,7 @@ struct RandomFaultTests {
 
     @Test("a partition splits the room while it lasts, and no longer")
     func partition() async throws {
-        let simulation = Simulation(seed: 1)
+        let simulation = Simulation(seed: 1, policy: .available)
         for name in ["A", "B", "C"] { _ = try await simulation.participant(name) }
         let node = simulation.participants[0].node
         let before = try await simulation.participants[0].run { await node.room?.view?.epoch }

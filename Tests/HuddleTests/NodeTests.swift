@@ -455,7 +455,7 @@ struct NodeTests {
         let stage = try Stage()
         defer { stage.remove() }
         let (anna, ben) = (try await stage.start("anna"), try await stage.start("ben"))
-        let hall = try await anna.createRoom(named: "hall")
+        let hall = try await anna.createRoom(named: "hall", policy: .available)
         let room = try await ben.join(hall)
         let rooms = [hall, room]
         for room in rooms { try await room.standingSession("room").join() }

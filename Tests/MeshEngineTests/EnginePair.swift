@@ -179,7 +179,7 @@ extension EngineWorld {
             person: person,
             isDurable: isDurable
         )
-        world.command(0, .createRoom(1, name: "den"))
+        world.command(0, .createRoom(1, name: "den", policy: .available))
         #expect(world.run { world.joined(0, 1) })
         for index in 1..<count {
             let request = RequestID(100 + index)

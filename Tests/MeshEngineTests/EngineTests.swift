@@ -18,7 +18,7 @@ struct EngineTests {
     ) throws -> EngineWorld {
         let world = EngineWorld(nodes: count, seed: seed, delay: delay)
         world.loss = loss
-        world.command(0, .createRoom(1, name: "den"))
+        world.command(0, .createRoom(1, name: "den", policy: .available))
         #expect(world.run { world.joined(0, 1) })
         for index in 1..<count { try admit(index, to: world) }
         return world

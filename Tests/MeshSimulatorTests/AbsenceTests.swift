@@ -7,7 +7,7 @@ struct AbsenceTests {
     private func run(limits: String, disks: String = "", seed: Int) throws -> RunReport {
         var lines = [
             "huddle sim script 1", "layer engine", "seed \(seed)", "faults 6s to 20s",
-            "limits \(limits)", disks,
+            "policy available", "limits \(limits)", disks,
         ]
         lines += (0..<3).map { "node n\($0) offset 1s drift 0ppm" } + ["at 6s partition n2"]
         for step in 0..<120 {

@@ -47,6 +47,7 @@ import Testing
             faults 6s to 18266136649ns
             healed
             returns no
+            policy available
             disks n0 n1 n2 n3 n4
             node n0 offset 1s drift 0ppm
             node n1 offset 1s drift 0ppm

@@ -88,6 +88,7 @@ import Testing
                 faults 3s to 21002668241ns
                 healed
                 returns no
+                policy available
                 node n0 offset 1s drift 0ppm
                 node n1 offset 1s drift 0ppm
                 node n2 offset 1s drift 0ppm

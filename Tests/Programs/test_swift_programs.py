@@ -95,7 +95,7 @@ def test_sets_and_dictionaries_agree_between_processes(mesh):
 
 
 def test_ticket_offices_share_their_nodes_partition_and_outlast_a_restart(mesh):
-    ada, _, cy = mesh.start("ada", "bob", "cy")
+    ada, _, cy = mesh.start("ada", "bob", "cy", policy="available")
     with ExitStack() as stack:
         first = Counter(ada, stack)
         second = Counter(cy, stack)
@@ -127,7 +127,8 @@ def test_the_lab_partitions_its_programs(tmp_path):
         } | "$HUDDLE_PRODUCTS/TicketOffice" >"$HUDDLE_NODE.out"
     """)
     (tmp_path / "run.json5").write_text(json.dumps({
-        "duration": "12s", "nodes": ["a", "b"], "backend": "processes", "room": {"durable": True},
+        "duration": "12s", "nodes": ["a", "b"], "backend": "processes",
+        "room": {"policy": "available", "durable": True},
         "workload": [{"kind": "program", "command": ["sh", "-c", "exec sh counter.sh 3>&1"], "ready": True}],
         "timeline": [{"at": "1s", "fault": "partition", "shape": "halves", "for": "10s"}],
     }))

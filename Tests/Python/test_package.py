@@ -151,7 +151,7 @@ def test_an_old_pytest_runs_its_other_tests(tmp_path):
 
 def test_names_nodes_and_members_are_interchangeable(mesh):
     mesh.impair("delay 1ms")
-    ada, bob = mesh.start("ada", "bob")
+    ada, bob = mesh.start("ada", "bob", policy="available")
     ada.impair("delay 2ms", to=bob)
     assert [rule.get("peer") for rule in ada.faults()] == [None, "bob"]
     with bob.subscribe("c"):
@@ -183,7 +183,7 @@ def test_a_fault_that_would_do_nothing_is_refused(mesh):
 
 @pytest.mark.parametrize("fault", ["loss", "cut"])
 def test_faults_hold_during_a_restart(mesh, fault):
-    ada, bob = mesh.start("ada", "bob")
+    ada, bob = mesh.start("ada", "bob", policy="available")
     mesh.impair("loss 100%", ada) if fault == "loss" else mesh.partition(ada)
     mesh.wait_until(lambda: not ada.members()[0].is_present)
     ada.values.set("topic", "tea")

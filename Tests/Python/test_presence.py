@@ -10,7 +10,7 @@ from support import HUDDLE, run
 
 
 def test_a_watch_by_prefix_shows_programs_come_and_go(mesh):
-    ada, bob = mesh.start("ada", "bob")
+    ada, bob = mesh.start("ada", "bob", policy="available")
     first, second = huddle.connect(ada.path), huddle.connect(ada.path)
     first.values.set("here/1", "a", ephemeral=True)
     ada.values.set("other", "x")

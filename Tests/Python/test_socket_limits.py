@@ -107,7 +107,7 @@ def test_a_write_without_an_answer_says_that_it_may_take_effect(mesh):
 
 @pytest.mark.parametrize("is_alone", [False, True])
 def test_a_request_waits_for_a_node_that_resumes_its_room(mesh, is_alone):
-    ada, bob = mesh.start("ada", "bob")
+    ada, bob = mesh.start("ada", "bob", policy="available" if is_alone else None)
     revision = bob.values.set("k", "v")
     bob.kill()
     ada.kill() if is_alone else mesh.impair("delay 50ms", ada)
@@ -122,7 +122,7 @@ def test_a_request_waits_for_a_node_that_resumes_its_room(mesh, is_alone):
 
 
 def test_a_node_that_has_resumed_alone_takes_a_write_at_once(mesh):
-    ada, bob, cy = mesh.start("ada", "bob", "cy")
+    ada, bob, cy = mesh.start("ada", "bob", "cy", policy="available")
     for _ in range(4):
         for node in mesh.nodes:
             node.kill()

@@ -7,10 +7,11 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
     var steps: String
     var message: String
     var isEngine = false
+    var policy: String?
     var testDescription: String { (isEngine ? "engine: " : "") + steps }
 
-    init(_ steps: String, _ message: String = "", isEngine: Bool = false) {
-        (self.steps, self.message, self.isEngine) = (steps, message, isEngine)
+    init(_ steps: String, _ message: String = "", isEngine: Bool = false, policy: String? = nil) {
+        (self.steps, self.message, self.isEngine, self.policy) = (steps, message, isEngine, policy)
     }
 
     /// A room of A, B and C, with `D` outside it; the steps begin on line 5.
@@ -18,7 +19,7 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         let write = isEngine ? "A start s -> ok; A join s -> ok; A put s/k old" : "A put k old"
         return """
             scenario t
-            seed 1  layer \(isEngine ? "engine" : "consensus")  nodes A B C D  link * delay 2ms
+            seed 1  layer \(isEngine ? "engine" : "consensus")  nodes A B C D  \(policy.map { "policy \($0)" } ?? "")  link * delay 2ms
             at 0ms A create -> ok; at 50ms B,C join via A -> ok
             at 500ms \(write) as first -> ok; at 1s
             \(steps)
@@ -139,7 +140,10 @@ struct ScenarioCase: CustomTestStringConvertible, Sendable {
         .init("C leave -> ok; kill C; expect C event left"),
         .init("kill D; C leave -> ok; B leave -> ok; A leave -> ok; expect all role left"),
         .init("never A,B,C role suspended; at 1100ms kill C; at 2s"),
-        .init("kill B before INSTALL; kill A; expect C view members C within 3s"),
+        .init(
+            "kill B before INSTALL; kill A; expect C view members C within 3s",
+            policy: "available"
+        ),
         .init("pause B for 5s; B put k 1 as w; expect B answer w unanswered for 100ms"),
         .init("repeat 3; A put r@ 1 -> ok; expect A value r@ 1; done"),
         .init("A put k -9223372036854775808 -> ok; expect A value k -9223372036854775808"),

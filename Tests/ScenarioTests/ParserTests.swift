@@ -17,7 +17,8 @@ import Testing
         Wrong(line: "at 5 A create", answer: "expected a time such as 40ms, found `5`"),
         Wrong(
             line: "E create",
-            answer: "expected a node, or one of expect, never, repeat, partition, heal, link, kill, "
+            answer:
+                "expected a node, or one of expect, never, repeat, partition, heal, link, kill, "
                 + "restart, pause, move, clock, drop, hold, release, forge, replay, disk, "
                 + "firewall, unfirewall, icmp, found `E`"
         ),
@@ -158,7 +159,7 @@ import Testing
     func merges(wrong: Wrong) throws {
         let text = """
             scenario t
-            seed 3  nodes A B  link * delay 2ms
+            seed 3  nodes A B  policy available  link * delay 2ms
             at 0ms A create -> ok; B join via A -> ok
             at 1s partition A | B
                expect B view members B usable within 2s

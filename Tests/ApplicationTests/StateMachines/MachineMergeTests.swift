@@ -9,7 +9,7 @@ struct MachineMergeTests {
         "the loser's commands follow the winner's, and a program that starts later hears of a reversal"
     )
     func replay() async throws {
-        let stage = try await Stage(3, isDurable: true)
+        let stage = try await Stage(3, .available, isDurable: true)
         let accounts = try await stage.replicas(Account(balance: 10))
         await stage.isolate(2)
         try await stage.wait {
@@ -32,7 +32,7 @@ struct MachineMergeTests {
 
     @Test("a side without a disk confirms no command of a stored machine")
     func sideWithoutDisk() async throws {
-        let stage = try await Stage(1, isDurable: true)
+        let stage = try await Stage(1, .available, isDurable: true)
         try await stage.add()
         let accounts = try await stage.replicas(Account())
         await stage.isolate(1, waiting: 0)
@@ -48,7 +48,7 @@ struct MachineMergeTests {
 
     @Test("a refusal on the losing side is not applied later")
     func refusal() async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         let accounts = try await stage.replicas(Account())
         await stage.isolate(2)
         await #expect(throws: Account.Overdrawn()) {
@@ -64,7 +64,7 @@ struct MachineMergeTests {
         arguments: [1, 8]
     )
     func duplicate(amount: Int) async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         let accounts = try await stage.replicas(Account(balance: 10))
         for sender in stage.members[..<2] {
             stage.simulation.network.partition(from: sender, to: stage.members[2])
@@ -81,7 +81,7 @@ struct MachineMergeTests {
 
     @Test("a command that requires the primary gets its result only there", arguments: [0.0, 2])
     func final(delay: Double) async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         let accounts = try await stage.replicas(Account())
         await stage.isolate(2, waiting: delay)
         let call = try await stage.start(2) { _ in
@@ -98,7 +98,7 @@ struct MachineMergeTests {
         arguments: [false, true]
     )
     func startedApart(onBoth: Bool) async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         await stage.isolate(2)
         let loser = try await stage.run(2, in: "new") { try await $0.replicate(Account()) }
         try await stage.wait { try await loser.submit(.add(1)) }
@@ -111,7 +111,7 @@ struct MachineMergeTests {
 
     @Test("1 MiB of commands is replayed, and any beyond are counted", arguments: [65, 80])
     func longPartition(count: Int) async throws {
-        let stage = try await Stage(3)
+        let stage = try await Stage(3, .available)
         let accounts = try await stage.replicas(Account())
         await stage.isolate(2)
         try await stage.wait {
@@ -128,7 +128,7 @@ struct MachineMergeTests {
 
     @Test("a late program gets the newest 256 reversals, and the number of the others")
     func manyReversals() async throws {
-        let stage = try await Stage(2)
+        let stage = try await Stage(2, .available)
         let accounts = try await stage.replicas(Account(balance: 300))
         await stage.isolate(1)
         try await stage.wait {

@@ -159,7 +159,7 @@ class RoomTests(Case):
         page.sees("chat", "ada ahoy\nada still there")
 
     def test_the_owner_sees_the_mesh_respond_to_faults(self):
-        ada = User(self.world, "ada").up()
+        ada = User(self.world, "ada").up("--room", "den", "--policy", "available")
         page = Browser(self.world, ada.start("web").event("url")["url"])
         page.sees("elections", "ada leads")
         page.element("#invite").click()

@@ -66,8 +66,8 @@ struct Ledgers {
     private(set) var ledgers: [Ledger] = []
     let session: SessionID
 
-    init(seed: UInt64, _ names: [String]) async throws {
-        simulation = Simulation(seed: seed)
+    init(seed: UInt64, _ names: [String], policy: PartitionPolicy? = nil) async throws {
+        simulation = policy.map { Simulation(seed: seed, policy: $0) } ?? Simulation(seed: seed)
         let first = try await simulation.participant(names[0])
         session = try await first.run {
             try await #require(await first.node.room).start("org.example.ledger").id

@@ -50,7 +50,7 @@ struct LogTests {
 
     @Test("after a split the winner's sequence stays, and the others hear what is rolled back")
     func merge() async throws {
-        let room = try await Ledgers(seed: 3, ["A", "B", "C"])
+        let room = try await Ledgers(seed: 3, ["A", "B", "C"], policy: .available)
         try await room.append(2, as: 0)
         try await room.simulation.settle(within: .seconds(5))
         room.simulation.network.partition([room.participants[2]])

@@ -14,9 +14,10 @@ final class APIWorkload {
     private var rooms = 0
 
     init(seed: UInt64, model: APIModel) {
-        simulation = Simulation(seed: seed)
-        random = SeededGenerator(seed: seed)
         mayPartition = seed.isMultiple(of: 2)
+        simulation =
+            mayPartition ? Simulation(seed: seed, policy: .available) : Simulation(seed: seed)
+        random = SeededGenerator(seed: seed)
         self.model = model
     }
 

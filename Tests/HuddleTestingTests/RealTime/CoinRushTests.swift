@@ -80,7 +80,7 @@ struct CoinRushTests {
 
     @Test("both sides of a partition play on, and the scores agree afterwards", arguments: 1...3)
     func partition(seed: Int) async throws {
-        let simulation = Simulation(seed: UInt64(seed))
+        let simulation = Simulation(seed: UInt64(seed), policy: .available)
         let seats = try await startGame(in: simulation)
         let before = points(seats[0])
 
