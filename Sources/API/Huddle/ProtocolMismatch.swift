@@ -8,9 +8,12 @@ package struct ProtocolMismatch: Sendable {
     ]
 
     private let theirs: Int
-    private let ours: Int = Int(MessageType.version)
+    private let ours: Int
 
-    package init(theirs: Int) { self.theirs = theirs }
+    package init(theirs: Int, ours: Int? = nil) {
+        self.theirs = theirs
+        self.ours = ours ?? Int(MessageType.version)
+    }
 
     /// Completes a sentence whose subject is the peer.
     package var description: String {

@@ -194,16 +194,12 @@ enum DoctorCommand {
 
     private static func check(_ status: Status) -> [Finding] {
         var findings: [Finding] = [Finding("ports", "the node listens on UDP \(status.node.port)")]
-        let version: String = "\(status.node.version), protocol \(status.node.protocolVersion ?? 1)"
-        if version == "\(Usage.version), protocol \(MessageType.version)" {
-            findings.append(Finding("versions", version))
-        } else {
-            let fix: String = "run 'huddle down' and 'huddle up --detach'"
-            findings.append(
-                Finding("versions", "the running node has version \(version)", .problem, fix: fix)
-            )
-        }
-        findings += (status.incompatible ?? []).map(\.warning).map {
+        let versions: VersionCheck = VersionCheck(status: status)
+        findings.append(
+            versions.staleNode.map { Finding("versions", $0.message, .problem, fix: $0.fix) }
+                ?? Finding("versions", versions.version)
+        )
+        findings += versions.refusedPeers.map {
             Finding("versions", $0.message, .warning, fix: $0.fix)
         }
         if let (message, fix) = status.room?.primaryWarning {

@@ -17,7 +17,9 @@ enum StatusCommand {
                 + "\(node.fingerprint.printable.prefix(8))  UDP \(node.port)  "
                 + "pid \(node.pid)  up \(uptime(node.uptime))"
         ]
-        let mismatches: [(message: String, fix: String)] = status.incompatible?.map(\.warning) ?? []
+        let versions: VersionCheck = VersionCheck(status: status)
+        let mismatches: [(message: String, fix: String)] =
+            [versions.staleNode].compactMap(\.self) + versions.refusedPeers
         lines += (mismatches + status.warnings + [status.room?.primaryWarning].compactMap(\.self))
             .map {
                 "\(Style.yellow("warning")) \($0.message.printable); \($0.fix)"

@@ -90,7 +90,9 @@ struct WantedNode {
     }
 
     private func differences(from node: Status.Process) -> [String] {
-        guard let running = node.options else { return ["its version (it has \(node.version))"] }
+        guard VersionCheck.isOwn(node), let running = node.options else {
+            return ["its version (it has \(node.version))"]
+        }
         var found: [String] = Set(running.keys).union(options.keys).sorted()
             .filter { running[$0] != options[$0] }
             .map { name in

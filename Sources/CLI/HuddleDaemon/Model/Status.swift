@@ -103,11 +103,6 @@ package struct Status: Codable, Sendable {
     package struct Mismatch: Codable, Sendable {
         package let address: String
         package let protocolVersion: Int
-
-        package var warning: (message: String, fix: String) {
-            let cause: ProtocolMismatch = ProtocolMismatch(theirs: protocolVersion)
-            return ("\(address) \(cause.description)", cause.remedy)
-        }
     }
 
     package let node: Process
