@@ -26,7 +26,7 @@ import Testing
             line: "A invent",
             answer:
                 "expected a verb: create, join, leave, adopt, remove, put, add, cas, read, start, end, "
-                + "take, give, ack, send, state, delete, found `invent`"
+                + "take, give, ack, send, propose, state, delete, found `invent`"
         ),
         Wrong(line: "A delete", answer: "expected a key, found the end of the line"),
         Wrong(line: "disk A full", answer: "A has no disk; name it after `disks` in the header"),

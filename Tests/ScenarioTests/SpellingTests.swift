@@ -16,7 +16,7 @@ struct SpellingTests {
         "a scenario refuses a synonym like any unknown word",
         arguments: [
             ("crash C", "crash"), ("cut C | A,B", "cut"), ("cut A->C", "cut"),
-            ("A kick C", "kick"),
+            ("A kick C", "kick"), ("A kick B", "kick"),
         ]
     )
     func synonym(action: String, word: String) throws {

@@ -64,7 +64,7 @@ extension ScenarioParser {
         if let verb = try sessionVerb(&words) { return verb }
         throw words.expected(
             "a verb: create, join, leave, adopt, remove, put, add, cas, read, start, end, take, "
-                + "give, ack, send, state, delete"
+                + "give, ack, send, propose, state, delete"
         )
     }
 

@@ -64,7 +64,11 @@ struct ScenarioParser {
         for index in (max(0, stop - 1)...stop).reversed() {
             for corrected in ScenarioWords.corrections(of: text, at: index) {
                 guard let next = attempt(corrected, line) else { return }
-                if next.unread < failure.unread { return try readLeniently(corrected, line) }
+                // Joining two words leaves fewer unread, even if the parser stops at the result.
+                guard next.unread < failure.unread, corrected.count - next.unread > index else {
+                    continue
+                }
+                return try readLeniently(corrected, line)
             }
         }
         throw failure.error
