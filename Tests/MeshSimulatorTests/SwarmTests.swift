@@ -108,7 +108,8 @@ import Testing
             let one = swarm([.crash])
             #expect(one.classes == all.classes.filter { $0 == .crash })
             func crashes(_ swarm: Swarm) -> [PlannedFault] {
-                guard !all.classes.contains(.churn), !all.classes.contains(.crashBeforeSend) else {
+                guard ![.churn, .crashBeforeSend, .powerCut].contains(where: all.classes.contains)
+                else {
                     return []
                 }
                 return swarm.script.filter {

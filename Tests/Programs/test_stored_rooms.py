@@ -32,7 +32,8 @@ def test_the_members_meet_and_go_on(room):
     for member in members:
         assert member.run("moves", program=PRODUCTS / "RoomProgram") == f"{expected['moves']}\n"
     # Some of these rooms were full by the limits of their version.
-    members[-1].run("values", "set", "later", "fits", "--session=game")
+    later = json.dumps({"values": [{"key": "later", "value": "fits"}]})
+    members[-1].run("values", "import", "-", "--session=game", input=later)
     members[0].move()
     wait_for_one_view(members)
     assert len({member.query("status")["room"]["state"] for member in members}) == 1

@@ -11,8 +11,9 @@ import MeshWire
 /// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
 /// have `4 · 1` in their place.
 struct RecordState {
-    /// The format of the record and of the room's database. A version refuses any later one, whose
-    /// database it would take for damaged.
+    /// The format of the record and of the room's database.
+    ///
+    /// A version refuses any later one, whose database it would take for damaged.
     private static let format: UInt8 = 12
 
     var policy: MeshConsensus.PartitionPolicy = .available
