@@ -108,7 +108,10 @@ import Testing
             let one = swarm([.crash])
             #expect(one.classes == all.classes.filter { $0 == .crash })
             func crashes(_ swarm: Swarm) -> [PlannedFault] {
-                guard ![.churn, .crashBeforeSend, .powerCut].contains(where: all.classes.contains)
+                let killing: [Swarm.Class] = [
+                    .churn, .crashBeforeSend, .powerCut, .servers, .hungDisk,
+                ]
+                guard !killing.contains(where: all.classes.contains)
                 else {
                     return []
                 }
