@@ -1,3 +1,5 @@
+import Huddle
+import HuddleControl
 import Testing
 
 @Suite("Exporting and importing values", .sideBySide, .serialized)
@@ -62,13 +64,82 @@ struct BackupTests {
         #expect(try room[0].shell(Self.dump) == after)
     }
 
+    @Test("a plain export holds all sessions, and a plain import brings each one back")
+    func allSessions() throws {
+        let (old, new) = (try Household(["ada"]), try Household(["bob"]))
+        let client = try ControlClient(path: old[0].socket)
+        var quizzes: [String] = []
+        for round in 1...2 {
+            let reply = try client.ask(.startSession(activity: "quiz")).parse()
+            quizzes.append(try #require(reply["session"]?.text))
+            try old[0].shell("huddle values set round \(round) --session \(quizzes[round - 1])")
+        }
+        let backup = "\(old[0].folder)/backup.json"
+        let exported = try old[0].shell(
+            """
+            huddle values import - --session chess <<<'{"version":1,"values":[{"key":"turn","value":"black"}]}' >&2
+            huddle values set turn mine >&2; huddle values export \(backup)
+            """
+        )
+        #expect(exported.hasPrefix("exported 4 values"))
+
+        #expect(
+            try new[0].shell("huddle values import \(backup)")
+                == "imported 4 values into 4 sessions\n"
+        )
+        #expect(try new[0].shell("huddle values get turn") == "mine\n")
+        #expect(try new[0].shell("huddle values get turn --session chess") == "black\n")
+        for (index, id) in quizzes.enumerated() {
+            let round = try new[0].shell("huddle values get round --session quiz-\(id)")
+            #expect(round == "\(index + 1)\n")
+        }
+
+        // In the same room, the values return to the sessions that they came from.
+        try old[0].shell(
+            """
+            huddle values set round 9 --session \(quizzes[1]); huddle values set turn white --session chess
+            huddle values import \(backup) --session chess
+            [ $(huddle values get turn --session chess) = black ]
+            [ $(huddle values get round --session \(quizzes[1])) = 9 ]
+            huddle values import \(backup); huddle values export | cmp - \(backup)
+            """
+        )
+        let missing = try old[0].run("values", "import", backup, "--session", "go")
+        #expect(missing.code == 2 && missing.errors.contains("it has room, quiz-"))
+    }
+
+    @Test("an export shows one state while a client writes to two sessions in turn")
+    func oneState() throws {
+        let room = try Household(["ada"])
+        try room[0].shell(
+            """
+            huddle values import - --session copy <<<'{"values":[{"key":"n","value":"0"}]}'
+            huddle values set n 0
+            (for n in $(seq 40); do huddle values set n $n; huddle values set n $n --session copy; done; touch finished) &
+            until [ -e finished ]; do
+                read -r first second < <(huddle values export | grep -o '"value":"[0-9]*' | cut -d'"' -f4 | xargs)
+                [ $first = $second ] || [ $first = $((second + 1)) ]
+                [ $SECONDS -lt 120 ]
+            done
+            """
+        )
+    }
+
     @Test("a faulty file changes nothing, and the error names the fault")
     func faulty() throws {
         let room = try Household(["ada"])
         let good = #"{"key":"a","value":"1"}"#
         for (text, reason) in [
             (#"{"values":[\#(good)"#, "not complete"), ("", "not complete"), ("[]", "no list"),
-            (#"{"version":2,"values":[\#(good)]}"#, "version 2"),
+            (#"{"version":3,"values":[\#(good)]}"#, "version 3"),
+            (#"{"version":2,"values":[\#(good)],"session":[]}"#, "no list named 'sessions'"),
+            (#"{"values":[\#(good)],"sessions":[{"values":[]}]}"#, "session 1 needs"),
+            (#"{"values":[\#(good)],"sessions":[{"name":"room","values":[]}]}"#, "session 1 needs"),
+            (#"{"values":[\#(good)],"sessions":[{"name":"x","values":[{}]}]}"#, "'x': entry 1"),
+            (
+                #"{"values":[\#(good)],"sessions":[{"name":"x","values":[]},{"name":"x","values":[]}]}"#,
+                "occurs twice"
+            ),
             (#"{"values":[\#(good),\#(good)]}"#, "'a' occurs twice"),
             (#"{"values":[\#(good),{"key":"","value":""}]}"#, "entry 2"),
             (#"{"values":[\#(good),{"key":"b","value":7}]}"#, "in quotes"),
@@ -79,7 +150,7 @@ struct BackupTests {
             let refused = try room[0].run("values", "import", "\(room[0].folder)/bad.json")
             #expect(refused.code == 2 && refused.errors.contains(reason), "\(refused.errors)")
         }
-        #expect(try room[0].run("values", "import", "/dev/zero").errors.contains("256 MiB"))
+        #expect(try room[0].run("values", "import", "/dev/zero").errors.contains("400 MiB"))
         #expect(try room[0].run("values", "get", "a").code == 1)
     }
 

@@ -48,7 +48,8 @@ struct DurabilityTests {
         #expect(
             try room[0].run("values", "get", "topic").output == (options.isEmpty ? "tea\n" : "")
         )
-        #expect(try room[0].shell("huddle leave >/dev/null; ls state/huddle/rooms") == "")
+        let files = try room[0].shell("huddle leave >/dev/null; ls state/huddle/rooms")
+        #expect(files.isEmpty == !options.isEmpty)
     }
 
     @Test("commands that put values out of reach say so")
@@ -56,12 +57,15 @@ struct DurabilityTests {
         let room = try Household(["ada"])
         try room[0].shell("huddle values set topic tea; huddle down")
         #expect(
-            try room[0].shell("huddle up --detach --loopback --room den").contains(
+            try room[0].shell("huddle up --detach --loopback --room attic").contains(
                 "previous room den is still stored"
             )
         )
         try room[0].shell(
-            "huddle leave; huddle down; huddle up --detach --loopback; huddle values get topic"
+            """
+            huddle down; huddle up --detach --loopback --room den; huddle values get topic
+            huddle down; huddle up --detach --loopback --room hall --ephemeral; huddle values set topic tea
+            """
         )
         #expect(try room[0].run("leave").output.contains("only this node had are lost"))
     }

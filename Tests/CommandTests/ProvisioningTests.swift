@@ -91,7 +91,7 @@ struct ProvisioningTests {
         )
     }
 
-    @Test("--resume names what differs and changes nothing, and a replaced room can be had back")
+    @Test("--resume names what differs and changes nothing, and no start creates a second room")
     func differences() throws {
         try Lan.run(
             #"""
@@ -119,23 +119,22 @@ struct ProvisioningTests {
             on ada down >&2
 
             on ada up --detach --room den >&2
-            fails 1 'replaced a stored room' on ada doctor
-            on ada down >&2; on ada up --detach >&2
-            on ada status | grep "to go back, run 'huddle leave'" >&2
-            on ada leave >&2; on ada down >&2; on ada "${up[@]}" >&2
             eventually 'on ada values get k | grep old'
-            [ -z "$(on ada status | grep replaced)" ]
+            on ada down >&2; on ada "${up[@]}" >&2
+            eventually 'on ada values get k | grep old'
 
             on bob remove ada >&2
             eventually 'on ada status | grep removed'
             fails 2 'it is in no room' on ada "${up[@]}"
             on ada down >&2
             fails 2 'cannot resume.*removed' on ada "${up[@]}"
+            fails 2 'cannot resume.*removed' on ada up --detach --room den
 
             on bob invite --link >/run/link
             on ada up --detach --resume --join-file /run/link >&2
             on ada leave >&2; on ada down >&2
             fails 2 'has left the room' on ada "${up[@]}"
+            fails 2 'has left the room' on ada up --detach --room den
             """#
         )
     }

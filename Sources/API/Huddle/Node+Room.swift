@@ -232,16 +232,9 @@ extension Node {
         try storage.load(for: id, named: name)?.policy.map(PartitionPolicy.init)
     }
 
-    /// The start of the file names of a room with other members, if this node has founded its namesake.
-    package var replacedRoomFiles: String? {
-        guard let room = storage.record?.secret.room, !currentRoomName.isEmpty,
-            driver.engine.roster?.isFounded(by: id) == true
-        else { return nil }
-        if stay.namesake == nil {
-            stay.namesake = .some(storage.namesake(of: room, named: currentRoomName))
-        }
-        guard case let namesake?? = stay.namesake else { return nil }
-        return storage.hasRecord(of: namesake.room) ? namesake.stem : nil
+    /// Whether a room of this name is stored that the node has not left, even if it has rejected the node.
+    package func hasStoredRoom(named name: String) throws(HuddleError) -> Bool {
+        try storage.load(nil, named: name) != nil
     }
 
     /// The name of the room that the next start can resume, if a readable one is stored.

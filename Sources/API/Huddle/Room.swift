@@ -157,11 +157,12 @@ public struct Room: Sendable {
         }
     }
 
-    /// Leaves the room for good: its keys are forgotten and its file is removed.
+    /// Leaves the room for good, and forgets its secret.
     ///
-    /// A durable node keeps its database if no other durable member confirms its departure, so that
-    /// a later invitation can bring its last writes back. The call ignores cancellation. Repeating it
-    /// is harmless, but throws `noRoom` once the node is entering or in another room.
+    /// A durable node deletes the room's state only if it is empty, or another durable member confirms
+    /// the departure. Otherwise ``Node/keptRooms`` lists it, and a new invitation or ``Node/recover(_:)``
+    /// brings it back. The call ignores cancellation. Repeating it is harmless, but throws `noRoom`
+    /// once the node is entering or in another room.
     public func leave() async throws(HuddleError) {
         try await node.leaveRoom(of: membership)
     }

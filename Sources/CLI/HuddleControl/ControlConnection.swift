@@ -123,10 +123,9 @@ final class ControlConnection {
         case .response(let tag, let written as WrittenValue):
             write(LineEncoder.response(written, to: tag))
         case .response(let tag, let values as StoredValues):
-            for piece in LineEncoder.listing(values.listing, to: tag) {
-                output.append(piece, isBulk: true)
-            }
-            writeOutput()
+            write(bulk: LineEncoder.listing(values.listing, to: tag))
+        case .response(let tag, let export as ExportedValues):
+            write(bulk: LineEncoder.export(export, to: tag))
         case .response(let tag, let body):
             let piece: OutputPiece = LineEncoder.response(body, to: tag)
             write(piece, isBulk: !piece.isEncoded)
@@ -166,6 +165,11 @@ final class ControlConnection {
 
     private func write(_ piece: OutputPiece, isBulk: Bool = false) {
         output.append(piece, isBulk: isBulk)
+        writeOutput()
+    }
+
+    private func write(bulk pieces: [OutputPiece]) {
+        for piece in pieces { output.append(piece, isBulk: true) }
         writeOutput()
     }
 

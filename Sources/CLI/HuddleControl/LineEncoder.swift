@@ -35,7 +35,29 @@ struct LineEncoder {
 
     /// Returns one line in many pieces, so that its text is never in memory as a whole.
     static func listing(_ listing: ValueListing, to tag: RequestTag) -> [OutputPiece] {
-        let parts: [OutputPiece] = listing.parts.enumerated().map { index, part in
+        [OutputPiece(Array(#"{"ok":true,"values":["#.utf8))] + elements(of: listing)
+            + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
+    }
+
+    /// Returns the response to `values.export`, in pieces like a listing.
+    static func export(_ export: ExportedValues, to tag: RequestTag) -> [OutputPiece] {
+        var pieces: [OutputPiece] = [OutputPiece(Array(#"{"ok":true,"sessions":["#.utf8))]
+        for (index, session) in export.sessions.enumerated() {
+            let id: String = hexadecimal(session.id.bytes)
+            let head: String = #"{"id":"\#(id)","name":\#(JSON.string(session.name)),"values":["#
+            pieces.append(OutputPiece(Array(((index == 0 ? "" : ",") + head).utf8)))
+            // A full room is as large as the limit of unread output, and must not exceed that by itself.
+            pieces += elements(of: session.listing).map {
+                OutputPiece(byteCount: $0.byteCount / 2, encode: $0.encode)
+            }
+            pieces.append(OutputPiece(Array("]}".utf8)))
+        }
+        return pieces + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
+    }
+
+    /// Returns the values with commas between them.
+    private static func elements(of listing: ValueListing) -> [OutputPiece] {
+        listing.parts.enumerated().map { index, part in
             OutputPiece(byteCount: part.byteCount) {
                 let values: [JSON] = StoredValues.values(in: part).map(\.json)
                 guard !values.isEmpty else { return [] }
@@ -45,8 +67,6 @@ struct LineEncoder {
                 return index == 0 ? Array(bytes[1...]) : bytes
             }
         }
-        return [OutputPiece(Array(#"{"ok":true,"values":["#.utf8))] + parts
-            + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
     }
 
     static func failure(_ failure: ControlFailure, id: JSON? = .none) -> OutputPiece {

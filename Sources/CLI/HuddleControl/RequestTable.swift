@@ -100,6 +100,8 @@ package enum RequestTable {
             )
 
         case .createRoom: .createRoom(name: fields.required("name"))
+        case .listKeptRooms: .listKeptRooms
+        case .recoverRoom: .recoverRoom(room: fields.required("room"))
         case .joinRoom:
             .joinRoom(
                 target: fields.required("target"),
@@ -173,6 +175,7 @@ package enum RequestTable {
                 session: fields.text("session"),
                 local: fields.flag("local")
             )
+        case .exportValues: .exportValues(local: fields.flag("local"))
         case .listValues:
             .listValues(
                 session: fields.text("session"),

@@ -27,8 +27,8 @@ package actor Daemon: LoopActor {
         package var isStarting: @Sendable () -> Bool = { false }
         /// The group whose members may use the control socket.
         package var group: LocalGroup?
-        /// Called off the node's thread with the name of a room with other members, before the node leaves it.
-        package var willLeave: (@Sendable (String) -> Void)?
+        /// Remembers the rooms that go on without the node; `nil` for a node without files.
+        package var leftRooms: LeftRooms?
         /// Called when a client asks the node to stop.
         package var onDown: @Sendable () -> Void = {}
 

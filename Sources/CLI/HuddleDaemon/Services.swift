@@ -62,7 +62,8 @@ struct Services: Sendable {
             names: names,
             invites: invites,
             events: events,
-            willLeave: configuration.willLeave
+            leftRooms: configuration.leftRooms,
+            log: configuration.log
         )
         faults = FaultService(node: node, names: names)
         probes = ProbeService(node: node)

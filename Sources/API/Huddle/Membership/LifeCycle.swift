@@ -12,7 +12,7 @@ enum LifeCycle {
 
     struct Departure {
         let membership: MembershipID
-        let task: Task<Result<String?, HuddleError>, Never>
+        let task: Task<Result<KeptRoom?, HuddleError>, Never>
     }
 
     /// In a room or outside one, with no change under way.

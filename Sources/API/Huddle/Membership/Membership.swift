@@ -35,8 +35,6 @@ final class Membership {
     var roomName: String = ""
     var view: ViewSummary?
     var formerOffers: FormerOffers?
-    /// The stored room of the same name that this one has replaced, once that was looked for.
-    var namesake: (room: RoomID, stem: String)??
     var journalLimiter: TokenBucket = TokenBucket(CommandType.journalPace)
     var stateLimiter: TokenBucket = TokenBucket(CommandType.statePace)
     let updates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)

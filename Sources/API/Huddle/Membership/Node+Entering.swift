@@ -140,7 +140,7 @@ extension Node {
     }
 
     /// Waits until a cancelled entry or a departure has made way for the next entry.
-    private func waitForCleanup() async {
+    func waitForCleanup() async {
         if let task = lifeCycle.entry?.task, task.isCancelled { _ = await task.value }
         _ = await lifeCycle.departure?.task.value
     }

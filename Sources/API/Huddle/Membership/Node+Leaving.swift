@@ -64,12 +64,12 @@ extension Node {
         }
     }
 
-    /// Leaves the room for good, or gives up entering one; returns the path of a database that it kept.
+    /// Leaves the room for good, or gives up entering one; returns the room if it has kept its state.
     @discardableResult
-    package func leaveRoom() async throws(HuddleError) -> String? {
+    package func leaveRoom() async throws(HuddleError) -> KeptRoom? {
         if let task = lifeCycle.departure?.task { return try await task.value.get() }
         guard lifeCycle.phase != .none || entry != nil else { throw .noRoom }
-        let task: Task<Result<String?, HuddleError>, Never> = Task {
+        let task: Task<Result<KeptRoom?, HuddleError>, Never> = Task {
             defer { lifeCycle.endDeparture() }
             do throws(HuddleError) { return .success(try await depart()) } catch {
                 return .failure(error)
@@ -79,13 +79,14 @@ extension Node {
         return try await task.value.get()
     }
 
-    private func depart() async throws(HuddleError) -> String? {
+    private func depart() async throws(HuddleError) -> KeptRoom? {
         await dismissPrograms()
         let stored: StoredRoom? = storage.record.map(StoredRoom.init(member:))
         let room: RoomID? = stored?.record.secret.room
-        let isShared: Bool =
-            admittedKeys.count > 1 && room.map(storage.roomsWithState.contains) == true
         let view: ViewSummary? = stay.view
+        // A room with other members may need this node's vote, even if it holds nothing.
+        let isDispensable: Bool =
+            view != nil && !driver.engine.isRecovering && !holdsData && admittedKeys.count <= 1
         let name: String = currentRoomName
         // A pending entry reports that it was cancelled, not that nothing was found.
         if let pending = lifeCycle.entry?.pending { driver.answer(pending.request, with: nil) }
@@ -97,16 +98,24 @@ extension Node {
         // Any files of a temporary member's room are from an earlier membership.
         guard let stored, let room, !stored.record.isTemporary else { return nil }
         let isConfirmed: Bool = !driver.engine.exitCause.isUnconfirmed
+        // A node without a database has not read the one of an earlier run, or passed it on.
         let isSoleCopy: Bool =
-            isShared && StoredRoom.holdsSoleCopy(in: view, isConfirmed: isConfirmed)
+            storage.hasDatabase(of: room)
+            && (configuration.makeDatabase == nil
+                || !isDispensable && StoredRoom.holdsSoleCopy(in: view, isConfirmed: isConfirmed))
         if isSoleCopy {
             storage.forgetSecrets(of: stored, name: name)
         } else {
             storage.delete(room)
         }
         await storage.flush()
-        guard let failure = storage.failure else {
-            return isSoleCopy ? storage.databasePath(of: room) : nil
+        guard let failure = storage.failure else { return keptRooms.first { $0.room == room } }
+        guard !isSoleCopy else {
+            throw HuddleError(
+                .roomFile,
+                "left the room and kept its values, but cannot erase its secret: \(failure)",
+                hint: "free some disk space, restart the node, and leave the room again"
+            )
         }
         throw HuddleError(
             .roomFile,

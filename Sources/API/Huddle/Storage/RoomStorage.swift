@@ -228,7 +228,7 @@ final class RoomStorage {
         return lastPath?.path
     }
 
-    /// Overwrites a room's record, and keeps its state for a later invitation.
+    /// Overwrites a room's record, and keeps its state for a later invitation or recovery.
     func forgetSecrets(of room: StoredRoom, name: String) {
         var random: SystemSecrets = SystemSecrets()
         closeDatabase()
@@ -309,17 +309,17 @@ final class RoomStorage {
         return rejection == nil ? room.record : nil
     }
 
-    /// Returns another stored room with this name that has other members, and the start of its files' paths.
-    func namesake(of room: RoomID, named name: String) -> (room: RoomID, stem: String)? {
-        guard let store, let records = try? store.load().records else { return nil }
-        return records.first { file in
-            let roster: Roster? = (try? RecordState(decoding: file.state))?.roster
-            return file.room != room && file.name == name && roster?.permanentMembers.count ?? 0 > 1
+    /// The rooms that the node has left without deleting their state, the latest first.
+    var keptRooms: [KeptRoom] {
+        guard let store, let records = try? store.load().records else { return [] }
+        return records.filter { file in
+            (try? RecordState(decoding: file.state))?.room(in: file).standing == .left
+                && store.hasDatabase(file.room)
         }
-        .map { ($0.room, String(store.databasePath($0.room).dropLast(".db".count))) }
+        .map { KeptRoom($0.room, name: $0.name, path: store.databasePath($0.room)) }
     }
 
-    func hasRecord(of room: RoomID) -> Bool { store?.hasRecord(room) == true }
+    func hasDatabase(of room: RoomID) -> Bool { store?.hasDatabase(room) == true }
 
     /// Returns the given room, or else the last one that the node has not left of its own will.
     func load(_ id: RoomID?, named name: String? = nil) throws(HuddleError) -> StoredRoom? {

@@ -110,8 +110,8 @@ let commandTable: [CommandSpecification] = [
         group: .room,
         summary: "start a node, and create or resume a room",
         discussion: [
-            "The node runs until Ctrl-C or 'huddle down'. Without --room, it resumes the "
-                + "stored room, or creates one if none is stored.",
+            "The node runs until Ctrl-C or 'huddle down'. It resumes the stored room that --room "
+                + "names, or else the latest one. If there is none, it creates the room.",
             "The partition policy is fixed when a room is created. With 'available', every "
                 + "side of a partition accepts writes, and the sides merge when they reconnect. "
                 + "With 'majority', only a side with more than half of the members accepts "
@@ -120,8 +120,8 @@ let commandTable: [CommandSpecification] = [
                 + "Locks work while more than half of the servers are up. Use one, three or five.",
             "With --join-file, the node joins only if it has no room with others, so the command can "
                 + "be repeated; with --detach, also while the node is running.",
-            "With --resume, the command describes the wanted state and is safe to repeat. It resumes "
-                + "the stored room that --room names, or creates it. With --join-file it waits until the "
+            "With --resume, the command describes the wanted state and is safe to repeat. "
+                + "With --join-file it waits until the "
                 + "inviter is there. If the node already runs that way it exits with 0, and otherwise "
                 + "with 2, naming the options that differ.",
             "See 'huddle fault --help' for the syntax of --fault.",
@@ -132,8 +132,8 @@ let commandTable: [CommandSpecification] = [
             "huddle up --room kitchen --name anna",
         ],
         options: [
-            .value("--room", "NAME", "create a new room with this name"),
-            .flag("--resume", "keep a running node or stored room that fits the options"),
+            .value("--room", "NAME", "resume or create the room with this name"),
+            .flag("--resume", "keep a running node that fits the options"),
             .value(
                 "--policy",
                 "POLICY",
@@ -449,8 +449,8 @@ let commandTable: [CommandSpecification] = [
                 + "out of reach for 6 s.",
             "To a pipe or file, 'get' writes the exact bytes and a newline. On a terminal, "
                 + "it escapes control characters and shows binary values in hexadecimal.",
-            "'export [FILE]' writes all values but ephemeral ones as JSON, by default to standard output. 'import FILE' "
-                + "writes those of such a file in one step: all or none. '-' is standard input.",
+            "'export [FILE]' writes the lasting values of all sessions as JSON, by default to standard output. 'import FILE' "
+                + "restores them, each session in one step: all or none. '-' is standard input. --session selects one session.",
             "'conflicts' lists values that both sides of a partition changed: the version "
                 + "that was kept, the one that was discarded, and their authors. 'conflicts ack "
                 + "KEY' dismisses a conflict for all members without changing the value.",
@@ -567,8 +567,27 @@ let commandTable: [CommandSpecification] = [
         name: "leave",
         group: .room,
         summary: "leave the room permanently; the node keeps running",
+        discussion: [
+            "The node forgets the room's secret. It deletes the room's values, logs and state machines only "
+                + "if another member with a disk confirms the departure. Otherwise it keeps them for 'huddle recover'."
+        ],
         options: [jsonOption],
         body: LeaveCommand.run
+    ),
+    CommandSpecification(
+        name: "recover",
+        group: .room,
+        operands: "[ID|NAME]",
+        summary: "list the rooms that 'huddle leave' has kept, or open one",
+        discussion: [
+            "The recovered room has its values, logs and state machines, a new secret, and no other member. "
+                + "If its former members still run the room, join them with a new invitation instead; "
+                + "otherwise both rooms grant the same locks."
+        ],
+        examples: ["huddle recover", "huddle recover kitchen"],
+        operandCount: 0...1,
+        options: [jsonOption],
+        body: RecoverCommand.run
     ),
     CommandSpecification(
         name: "down",

@@ -12,22 +12,15 @@ enum BackupCommands {
     private static let unchanged: String = "no value was changed"
 
     static func export(to path: String, _ invocation: Invocation) throws(Failure) -> Int32 {
-        let request: Request = .listValues(
-            session: invocation.value("--session"),
-            local: invocation.has("--local")
-        )
-        guard let entries = try invocation.ask(request).parse()["values"]?.elements else {
+        let isLocal: Bool = invocation.has("--local")
+        let request: Request =
+            invocation.value("--session").map { .listValues(session: $0, local: isLocal) }
+            ?? .exportValues(local: isLocal)
+        let response: JSON = try invocation.ask(request).parse()
+        guard (response["sessions"] ?? response["values"])?.elements != nil else {
             throw Failure("protocol", "the node's response has no list of values")
         }
-        let backup: ValueBackup = ValueBackup(
-            values: entries.filter { $0["isEphemeral"]?.flag != true }.map {
-                ValueInfo(
-                    importing: $0["key"]?.text ?? "",
-                    value: $0["value"]?.text,
-                    encoding: $0["encoding"]?.text
-                )
-            }
-        )
+        let backup: ValueBackup = ValueBackup(response: response)
         // Decoding a large list takes long enough for a person to interrupt it.
         try Signals.check()
         guard path != "-" else {
@@ -37,7 +30,7 @@ enum BackupCommands {
         try protectBackup(at: path, from: backup, invocation)
         try Signals.check()
         try write(backup, to: path)
-        let count: Int = backup.values.count
+        let count: Int = backup.count
         let summary: JSON = ["exported": .count(count)]
         Terminal.print(
             invocation.wantsJSON
@@ -61,10 +54,91 @@ enum BackupCommands {
             )
         }
         let client: ControlClient = try invocation.connect()
+        var results: [(name: String, result: ImportedValues)] = []
+        for part in try parts(of: backup, in: file, invocation, client) {
+            do {
+                let reply: ControlReply = try send(
+                    part.values,
+                    to: part.id ?? part.name,
+                    through: client,
+                    invocation
+                )
+                results.append((part.name, try reply.decode()))
+            } catch {
+                guard !results.isEmpty else { throw error }
+                var failure: Failure = error
+                let done: String = results.map { "'\($0.name.printable)'" }.joined(separator: ", ")
+                failure.message =
+                    "imported only \(done); session '\(part.name.printable)' failed: \(error.message)"
+                failure.hint = error.hint?.replacing(unchanged, with: "that session is unchanged")
+                throw failure
+            }
+        }
+        Terminal.print(summary(of: results.map(\.result), asJSON: invocation.wantsJSON))
+        return ExitCode.success
+    }
+
+    /// Returns what to import; a session has an `id` only if it runs in the room.
+    private static func parts(
+        of backup: ValueBackup,
+        in file: TextFile,
+        _ invocation: Invocation,
+        _ client: ControlClient
+    ) throws(Failure) -> [ValueBackup.Session] {
+        let chosen: String? = invocation.value("--session")
+        guard !backup.sessions.isEmpty else {
+            return [.init(name: chosen ?? ValueBackup.sharedName, id: nil, values: backup.values)]
+        }
+        let running: [String] = try client.ask(.sessions).decode(SessionList.self).sessions.map(
+            \.id
+        )
+        let all: [ValueBackup.Session] =
+            [.init(name: ValueBackup.sharedName, id: nil, values: backup.values)]
+            + backup.sessions.map { session in
+                .init(
+                    name: session.name,
+                    id: running.first { $0 == session.id },
+                    values: session.values
+                )
+            }
+        guard let chosen else { return all }
+        guard let part = all.first(where: { $0.name == chosen || $0.id == chosen }) else {
+            let names: String = all.map(\.name.printable).joined(separator: ", ")
+            throw Failure(
+                "file",
+                "\(file.name) has no session '\(chosen.printable)'; it has \(names)",
+                hint: "name one of these, or omit --session to import them all",
+                exit: ExitCode.usage
+            )
+        }
+        return [part]
+    }
+
+    private static func summary(of results: [ImportedValues], asJSON: Bool) -> String {
+        let imported: Int = results.reduce(0) { $0 + $1.imported }
+        let deleted: Int = results.reduce(0) { $0 + $1.deleted }
+        let json: JSON = .record([
+            "deleted": .count(deleted), "imported": .count(imported),
+            "revision": results.last.map { JSON.string($0.revision) },
+        ])
+        return asJSON
+            ? json.description
+            : "imported \(counted(imported))"
+                + (results.count > 1 ? " into \(results.count) sessions" : "")
+                + (deleted > 0 ? ", and deleted \(deleted)" : "")
+    }
+
+    /// Writes all values of one session, or none.
+    private static func send(
+        _ values: [ValueInfo],
+        to session: String,
+        through client: ControlClient,
+        _ invocation: Invocation
+    ) throws(Failure) -> ControlReply {
         var part: [JSON] = []
         var size: Int = 0
         var total: Int = 0
-        for entry in backup.values.map(ValueBackup.entry(for:)) {
+        for entry in values.map(ValueBackup.entry(for:)) {
             let bytes: Int = entry.encoded.count + 1
             if size + bytes > requestBytes, !part.isEmpty {
                 let fields: [JSON.Member] = [
@@ -79,17 +153,12 @@ enum BackupCommands {
             total += bytes
         }
         let last: Request = .importValues(
-            values: backup.values.suffix(part.count),
-            session: invocation.value("--session"),
+            values: values.suffix(part.count),
+            session: session,
             replace: invocation.has("--replace")
         )
         // A slow link gets a second for each 32 KiB; the node gives up on a part that stalls.
-        try invocation.show(client.ask(last, within: .seconds(30 + total >> 15))) {
-            (result: ImportedValues) in
-            "imported \(counted(result.imported))"
-                + (result.deleted > 0 ? ", and deleted \(result.deleted)" : "")
-        }
-        return ExitCode.success
+        return try client.ask(last, within: .seconds(30 + total >> 15))
     }
 
     /// Throws if the file has values that the node may lack only because it has lost its state.
@@ -102,8 +171,7 @@ enum BackupCommands {
             let text = try? TextFile(path: path, byteLimit: ValueBackup.byteLimit).read(),
             let old = try? ValueBackup(parsing: text)
         else { return }
-        let keys: Set<[UInt8]> = Set(new.values.map { Array($0.key.utf8) })
-        let lost: Int = old.values.count { !keys.contains(Array($0.key.utf8)) }
+        let lost: Int = old.keys.subtracting(new.keys).count
         guard lost > 0 else { return }
         let status: Status = try invocation.ask(.status).decode()
         let isAlone: Bool = !(status.room?.members ?? []).contains {
@@ -117,7 +185,7 @@ enum BackupCommands {
             Double(status.databaseCreated ?? .min) / 1000 > written?.timeIntervalSince1970
             ?? .infinity
         // The members that are online may have lost their state too, or never have had it.
-        let isSuspect: Bool = new.values.isEmpty ? isAlone || isDamaged : isAlone && isDamaged
+        let isSuspect: Bool = new.count == 0 ? isAlone || isDamaged : isAlone && isDamaged
         guard isNewer || isSuspect else { return }
         throw Failure(
             "file",

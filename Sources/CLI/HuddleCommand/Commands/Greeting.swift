@@ -86,9 +86,13 @@ struct Greeting: Codable, Sendable {
             )
         }
         if let previousRoom {
+            // A name selects the latest room that has it.
+            let steps: String =
+                previousRoom == room
+                ? "'huddle leave', 'huddle down' and 'huddle up'"
+                : "'huddle down', and 'huddle up --room NAME' with that name"
             lines.append(
-                "  the previous room \(Style.bold(previousRoom.printable)) is still stored; to go back, "
-                    + "run 'huddle leave', 'huddle down' and 'huddle up'"
+                "  the previous room \(Style.bold(previousRoom.printable)) is still stored; to go back, run \(steps)"
             )
         }
         if let (message, fix) = storeFailure.map(Status.warning) {

@@ -42,29 +42,21 @@ struct RoomEntrance {
     private func enter(_ greeting: inout Greeting) async throws {
         let file: JoinFile? = try JoinFile(invocation)
         let name: String? = invocation.value("--room")
-        let wantsNewRoom: Bool = name != nil && !invocation.has("--resume")
-        var room: Room? =
-            wantsNewRoom ? nil : try await resume(named: name, onlyIfShared: file != nil)
+        var room: Room? = try await resume(named: name, onlyIfShared: file != nil)
+        if room == nil, let name {
+            let left: LeftRooms = LeftRooms(node.configuration.places)
+            try await RoomName.requireUnused(name, by: node, left: left)
+        }
         let rejection: Rejection? = await node.rejection
         greeting.wasRemoved = rejection == .removed ? true : nil
         // In a room of its own, the node would grant locks and export values as if it were the room.
-        if let rejection, !wantsNewRoom, file == nil {
+        if let rejection, file == nil {
             greeting.rejection = rejection.explanation
             guard invocation.has("--resume") else { return }
             throw Failure(
                 "noRoom",
                 "cannot resume the room: \(rejection.explanation)",
                 hint: "join it again with --join-file and a new invitation",
-                exit: ExitCode.usage
-            )
-        }
-        if room == nil, let name, !wantsNewRoom, LeftRooms(node.configuration.places).contains(name)
-        {
-            throw Failure(
-                "noRoom",
-                "this node has left the room '\(name)', which goes on without it",
-                hint:
-                    "join it again with --join-file, or omit --resume once to create a second room of that name",
                 exit: ExitCode.usage
             )
         }

@@ -17,8 +17,13 @@ enum LeaveCommand {
     private static func words(_ answer: LeftRoom) -> String {
         let room = Style.bold(answer.room.shown)
         if let path = answer.keptDatabase {
-            return "left room \(room); its keys were deleted\n  no other member was online, so its "
-                + "values stay in '\(path.printable)'; they reach the room if this node is invited again"
+            let recovery: String = "run 'huddle recover \(answer.keptRoom.shown)'"
+            return
+                "left room \(room); its keys were deleted\n  this node may have the only copy, so the "
+                + "room's values stay in '\(path.printable)'\n  "
+                + (answer.hasOtherMembers == true
+                    ? "they reach the other members if this node is invited again; if those are gone for good, \(recovery)"
+                    : "to get them back, \(recovery)")
         }
         return switch answer.stopped {
         case "joining": "cancelled the join attempt; this node is not in a room"
@@ -27,6 +32,28 @@ enum LeaveCommand {
             "left room \(room); its keys and values were deleted"
                 + (answer.losesValues == true ? lossWarning : "")
         }
+    }
+}
+
+/// `huddle recover`: lists the rooms whose state `huddle leave` has kept, or opens one.
+enum RecoverCommand {
+    @MainActor
+    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+        guard let room = invocation.operands.first else {
+            return try invocation.run(.listKeptRooms, table)
+        }
+        let reply: ControlReply = try invocation.ask(.recoverRoom(room: room), within: .seconds(60))
+        try invocation.show(reply) { (answer: EnteredRoom) in
+            "recovered room \(Style.bold(answer.room.printable)); it has a new secret, and this node is its only member"
+        }
+        return ExitCode.success
+    }
+
+    private static func table(_ list: KeptRoomList) -> String {
+        guard !list.rooms.isEmpty else { return "no room that this node has left is kept" }
+        var grid: Grid = Grid(["id", "room", "database"])
+        for room in list.rooms { grid.add([room.id, room.name, room.path].map(\.printable)) }
+        return grid.text
     }
 }
 

@@ -184,7 +184,7 @@ enum UpCommand {
             services.missingNetwork = { network.missing + startup.missing }
             services.options = WantedNode(invocation, policy: try policy(invocation)).options
             services.isStarting = { startup.isRunning }
-            services.willLeave = LeftRooms(configuration.places).add
+            services.leftRooms = LeftRooms(configuration.places)
             services.group = try group(invocation)
             services.onDown = { ending.end(ExitCode.success) }
             server = try ControlServer(node: node, path: path, configuration: services)

@@ -121,7 +121,7 @@ struct WantedNode {
             return ["\(option) (it is in no room\(room?.reason.map { ": \($0)" } ?? ""))"]
         }
         if invocation.has("--join-file"), room.wasAlwaysAlone == true {
-            return ["--join-file (it has a room of its own, which 'huddle leave' deletes)"]
+            return ["--join-file (it has a room of its own; run 'huddle leave' first)"]
         }
         if let name = invocation.value("--room"), name != room.name {
             return [Self.describe("--room", room.name)]

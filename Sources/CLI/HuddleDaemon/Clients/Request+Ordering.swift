@@ -12,7 +12,8 @@ extension Request {
     /// The hold that lasts until the response, for a request whose outcome decides what later ones do.
     var holdUntilAnswered: RequestHold? {
         switch self {
-        case .createRoom, .leaveRoom, .startActivity, .startSession, .joinSession, .leaveSession,
+        case .createRoom, .recoverRoom, .leaveRoom, .startActivity, .startSession, .joinSession,
+            .leaveSession,
             .endSession, .uploadFile, .acceptFile, .declineFile:
             .room
         default: readsBeforeWriting ? .room : nil
@@ -29,7 +30,8 @@ extension Request {
     /// Whether it must wait for the connection's earlier writes: to read them, or to pass them on with a lock.
     var followsWrites: Bool {
         switch self {
-        case .getValue(_, _, let local), .listValues(_, let local, _, _): local != true
+        case .getValue(_, _, let local), .listValues(_, let local, _, _), .exportValues(let local):
+            local != true
         case .checkLock(_, let confirm): confirm == true
         case .releaseLock: true
         default: readsBeforeWriting

@@ -118,8 +118,9 @@ actor RequestRouter: LoopActor {
             )
         case .subscribe(let topic, _, _, _, _): try await subscribe(client, to: topic)
 
-        case .createRoom(let name):
-            return EnteredRoom(room: try await node.createRoom(named: name).name)
+        case .createRoom(let name): return try await rooms.create(name)
+        case .listKeptRooms: return await rooms.keptRooms()
+        case .recoverRoom(let room): return try await rooms.recover(room)
         case .joinRoom(let target, let address, let more):
             let addresses: [String] = [address].compactMap(\.self) + (more ?? [])
             return try await rooms.join(target, at: addresses, for: client)
@@ -184,6 +185,9 @@ actor RequestRouter: LoopActor {
 
         case .getValue(let key, let session, let local):
             return try await values.get(key, in: session, isLocal: local == true)
+        case .exportValues(let local):
+            _ = try await values.read(nil, isLocal: local == true)
+            return ExportedValues(sessions: try await node.sessionListings())
         case .listValues(let session, let local, let prefix, let limit):
             return try await values.list(
                 in: session,

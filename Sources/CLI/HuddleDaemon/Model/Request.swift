@@ -14,6 +14,8 @@ package enum Request: Encodable, Sendable {
         initial: Bool? = nil
     )
     case createRoom(name: String)
+    case listKeptRooms
+    case recoverRoom(room: String)
     case joinRoom(target: String, at: String? = nil, addresses: [String]? = nil)
     case dialMembers(addresses: [String])
     case openInvite(
@@ -48,6 +50,7 @@ package enum Request: Encodable, Sendable {
     case removeFile(file: String)
     case listFiles(ids: [String]? = nil)
     case getValue(key: String, session: String? = nil, local: Bool? = nil)
+    case exportValues(local: Bool?)
     case listValues(session: String?, local: Bool?, prefix: String? = nil, limit: Int? = nil)
     case importValues(
         values: [ValueInfo],
@@ -104,6 +107,8 @@ package enum Request: Encodable, Sendable {
         case joinRoom = "room.join"
         case adoptPrimary = "room.adopt"
         case leaveRoom = "room.leave"
+        case listKeptRooms = "room.kept"
+        case recoverRoom = "room.recover"
         case removeMember = "room.remove"
         case closeRoom = "room.close"
         case dialMembers = "room.dial"
@@ -123,6 +128,7 @@ package enum Request: Encodable, Sendable {
         case removeFile = "files.remove"
         case listFiles = "files.list"
         case getValue = "values.get"
+        case exportValues = "values.export"
         case listValues = "values.list"
         case importValues = "values.import"
         case setValue = "values.set"

@@ -49,7 +49,7 @@ package struct Shutdown: Codable, Sendable {
     package var wasTemporary: Bool?
 }
 
-/// The response to `room.create` and `room.join`.
+/// The response to `room.create`, `room.join` and `room.recover`.
 package struct EnteredRoom: Codable, Sendable {
     package let room: String
     package var members: [String]?
@@ -63,8 +63,23 @@ package struct LeftRoom: Codable, Sendable {
     package var stopped: String?
     /// Present if the room had values and no other member was online.
     package var losesValues: Bool?
-    /// The database that was kept, because the other members may lack some of its values.
+    /// The database that was kept, because it may be the only copy.
     package var keptDatabase: String?
+    /// The ID by which `room.recover` opens that database.
+    package var keptRoom: String?
+    /// Present if the room goes on without this node.
+    package var hasOtherMembers: Bool?
+}
+
+/// The response to `room.kept`.
+package struct KeptRoomList: Codable, Sendable {
+    package struct Entry: Codable, Sendable {
+        package let id: String
+        package let name: String
+        package let path: String
+    }
+
+    package let rooms: [Entry]
 }
 
 /// The response to `invite.open`.

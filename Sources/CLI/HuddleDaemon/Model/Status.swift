@@ -133,14 +133,11 @@ package struct Status: Codable, Sendable {
     package var offers: Offers?
     /// The members whose subscribers keep this node's messages waiting.
     package var slowSubscribers: [SlowSubscriber]?
-    /// How the paths begin of a stored room with other members, which a new room of its name has replaced.
-    package var replacedRoom: String?
 
     /// The conditions that need the user's attention.
     package var warnings: [(message: String, fix: String)] {
         let candidates: [(message: String, fix: String)?] = [
             storeFailure.map(Self.warning(storeFailure:)),
-            replacedRoom.map(Self.warning(replacedRoom:)),
             isStale == true ? Self.staleWarning : nil,
             isTemporaryServer ? Self.temporaryServerWarning : nil,
             isCloned == true ? Self.cloneWarning : nil,
@@ -166,13 +163,6 @@ package struct Status: Codable, Sendable {
         "this node's stored state may be outdated, as after restoring a backup, so its vote counts only if all members are present",
         "start the other members, or run 'huddle adopt' if they are gone for good"
     )
-
-    private static func warning(replacedRoom stem: String) -> (message: String, fix: String) {
-        (
-            "this room has replaced a stored room of the same name that has other members, so both grant the same locks",
-            "to go back, run 'huddle leave', 'huddle down' and 'huddle up --resume --room NAME'; to keep this room, delete \(stem).*"
-        )
-    }
 
     package static func warning(damagedDatabase path: String) -> String {
         "the room's database was damaged and is now '\(path)'; its state comes from the other members"

@@ -15,7 +15,8 @@ actor RoomService: LoopActor {
     private let names: NameService
     private let invites: InviteService
     private let events: EventBus
-    private let willLeave: (@Sendable (String) -> Void)?
+    private let leftRooms: LeftRooms?
+    private let log: @Sendable (String) -> Void
     /// The room that `huddle up` made because there was none, until it gives way to an invitation.
     private var unusedRoom: String?
     /// Whether a join is taking the node out of its unused room and into another one.
@@ -26,14 +27,23 @@ actor RoomService: LoopActor {
         names: NameService,
         invites: InviteService,
         events: EventBus,
-        willLeave: (@Sendable (String) -> Void)?
+        leftRooms: LeftRooms?,
+        log: @escaping @Sendable (String) -> Void
     ) {
-        self.willLeave = willLeave
+        self.leftRooms = leftRooms
+        self.log = log
         (self.node, self.names, self.invites, self.events) = (node, names, invites, events)
         loop = node.loop
     }
 
     // MARK: Entering
+
+    /// Returns to the stored room of this name, or creates it.
+    func create(_ name: String) async throws -> EnteredRoom {
+        if let room = try await node.resumeRoom(named: name, at: []) { return await describe(room) }
+        try await RoomName.requireUnused(name, by: node, left: leftRooms)
+        return EnteredRoom(room: try await node.createRoom(named: name).name)
+    }
 
     func join(
         _ text: String,
@@ -44,19 +54,42 @@ actor RoomService: LoopActor {
         var invitation: Invitation = try Invitation(text)
         invitation.addresses = parsed
         let unused: String? = await client.holding(.room) { await leaveUnusedRoom() }
-        defer { if unused != nil { isReplacingRoom = false } }
-        let room: Room
-        do throws(JoinError) {
-            room = try await node.join(invitation)
-        } catch {
-            // As after 'up': the room that was left held nothing and nobody. Who stopped the
-            // attempt by 'huddle leave' wants no room at all.
-            if let unused, error != .cancelled {
-                unusedRoom = try? await node.createRoom(named: unused).name
-            }
-            if unused != nil, await node.room == nil { await announceDeparture(isReplaced: false) }
-            throw error
+        let room: Room = try await replace(unused) { [node, invitation] in
+            try await node.join(invitation)
         }
+        return await describe(room)
+    }
+
+    func keptRooms() async -> KeptRoomList {
+        KeptRoomList(
+            rooms: await node.keptRooms.map { .init(id: $0.id, name: $0.name, path: $0.path) }
+        )
+    }
+
+    /// Opens the kept room with this ID, or the latest with this name.
+    func recover(_ text: String) async throws -> EnteredRoom {
+        let all: [KeptRoom] = await node.keptRooms
+        guard
+            let kept = all.first(where: { $0.id == text }) ?? all.first(where: { $0.name == text })
+        else {
+            throw ControlFailure(
+                "noRoom",
+                "no kept room has the ID or name '\(text)'",
+                hint: "run 'huddle recover' to list the kept rooms",
+                exit: 2
+            )
+        }
+        let unused: String? = await leaveUnusedRoom()
+        if let current = await node.room {
+            throw ControlFailure(
+                HuddleError.Kind.alreadyInRoom.code,
+                "this node is already in room '\(current.name)'",
+                hint:
+                    "run 'huddle down' and 'huddle up --detach --no-room' first; that room stays stored"
+            )
+        }
+        let room: Room = try await replace(unused) { [node] in try await node.recover(kept) }
+        _ = try await PrimaryAdoption(node: node).run()
         return await describe(room)
     }
 
@@ -101,11 +134,11 @@ actor RoomService: LoopActor {
 
     func noteUnused(_ room: String) { unusedRoom = room }
 
-    /// A room is in use if somebody ever entered it, an invitation is open, or it holds a value.
+    /// A room is in use if somebody ever entered it, an invitation is open, or it holds anything.
     func isRoomUnused() async -> Bool {
         guard let room = await node.room, room.name == unusedRoom,
             await node.wasAlwaysAlone, await node.admittedKeys.count == 1,
-            await node.status.openInvites == 0
+            await node.status.openInvites == 0, await !node.holdsData
         else { return false }
         return await !hasValues(room)
     }
@@ -129,22 +162,47 @@ actor RoomService: LoopActor {
         return name
     }
 
+    /// Enters a room; if that fails, the node gets a new room in place of the unused one that it has left.
+    private func replace(
+        _ unused: String?,
+        by enter: @Sendable () async throws -> Room
+    ) async throws -> Room {
+        defer { if unused != nil { isReplacingRoom = false } }
+        do {
+            return try await enter()
+        } catch {
+            guard let unused else { throw error }
+            // A user who has stopped the attempt with 'huddle leave' wants no room at all.
+            let isCancelled: Bool =
+                error as? JoinError == .cancelled || (error as? HuddleError)?.kind == .cancelled
+            if !isCancelled { unusedRoom = try? await node.createRoom(named: unused).name }
+            if await node.room == nil { await announceDeparture(isReplaced: false) }
+            throw error
+        }
+    }
+
     // MARK: Leaving
 
     func leave() async throws -> LeftRoom {
         let entry: RoomEntry? = await node.entry
         if entry == nil, await node.room == nil { throw HuddleError.noRoom }
-        let (name, isAlone) = await (node.nameOfRoom, holdsValuesAlone(isLeaving: true))
-        if let willLeave, await node.admittedKeys.count > 1 {
-            await Task.detached { willLeave(name) }.value
+        let name: String = await node.nameOfRoom
+        let isAlone: Bool = await holdsValuesAlone(isLeaving: true)
+        let isShared: Bool = await node.admittedKeys.count > 1
+        if let leftRooms, isShared {
+            do { try await Task.detached { try leftRooms.add(name) }.value } catch {
+                log("cannot remember that this node has left the room: \(error)")
+            }
         }
         leftRoom = await node.publicRoomID()
-        let kept: String? = try await node.leaveRoom()
+        let kept: KeptRoom? = try await node.leaveRoom()
         return LeftRoom(
             room: entry == .joining ? nil : name,
             stopped: entry?.rawValue,
             losesValues: isAlone && kept == nil ? true : nil,
-            keptDatabase: kept
+            keptDatabase: kept?.path,
+            keptRoom: kept?.id,
+            hasOtherMembers: isShared ? true : nil
         )
     }
 
@@ -176,7 +234,7 @@ actor RoomService: LoopActor {
         )
     }
 
-    /// Whether the room has values, and nobody else who is there to keep them.
+    /// Whether the room holds data, and has nobody else who is there to keep them.
     ///
     /// A node that leaves takes its programs along.
     private func holdsValuesAlone(isLeaving: Bool) async -> Bool {
@@ -185,7 +243,7 @@ actor RoomService: LoopActor {
                 !$0.isLocal && $0.isPresent && !(isLeaving && $0.owner == id)
             })
         else { return false }
-        return await hasValues(room)
+        return await node.holdsData
     }
 
     private func hasValues(_ room: Room) async -> Bool {

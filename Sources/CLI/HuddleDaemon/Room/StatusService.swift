@@ -83,8 +83,7 @@ struct StatusService: Sendable {
             admitsAnyKey: node.admitsAnyKey ? true : nil,
             leftRoom: rooms.leftRoom,
             offers: files.waitingOffers(),
-            slowSubscribers: slow.isEmpty ? nil : slow,
-            replacedRoom: node.replacedRoomFiles
+            slowSubscribers: slow.isEmpty ? nil : slow
         )
     }
 

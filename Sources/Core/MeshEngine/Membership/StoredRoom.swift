@@ -76,6 +76,22 @@ package struct StoredRoom: Sendable {
         return next
     }
 
+    /// Returns the record that opens the state of a left room again, with a new secret and no other member.
+    package func record(
+        recoveredBy key: NodeID,
+        using source: inout some SecretSource
+    ) -> RoomRecord {
+        assert(standing == .left, "a member resumes its room with the secret that it has")
+        let secret: RoomSecret = RoomSecret(
+            room: record.secret.room,
+            counter: 1,
+            secret: source.secret()
+        )
+        var recovered: RoomRecord = RoomRecord(secret: secret, name: record.name, addresses: [])
+        recovered.roster = Roster(secret: secret, founder: key)
+        return recovered
+    }
+
     /// Returns the record to resume with, after an inviter has granted its secret, roster and address.
     package func record(mergedWith granted: RoomRecord) throws(WireError) -> RoomRecord {
         assert(granted.secret.room == record.secret.room, "an invitation resumes only its own room")
@@ -83,7 +99,12 @@ package struct StoredRoom: Sendable {
         merged.secret = granted.secret
         merged.addresses = granted.addresses + record.addresses
         merged.roster = granted.roster
-        if let known = record.roster { merged.roster?.merge(known) }
+        // A recovered room has a roster and secrets of its own, which the inviter's room never had.
+        if let known = record.roster,
+            known.firstSecret.generation == granted.roster?.firstSecret.generation
+        {
+            merged.roster?.merge(known)
+        }
         try merged.roster?.merge(removals: encodedRemovals)
         // Leaving has reset the record's policy, and the room would refuse a node that demands that one.
         if standing == .left { merged.policy = nil }

@@ -71,8 +71,6 @@ package struct Roster: Sendable {
     /// Whether the room secret alone admits a key, as in a room that version 1 stored.
     package var isOpen: Bool { founder == .zero && removals.isEmpty }
 
-    package func isFounded(by key: NodeID) -> Bool { founder == key }
-
     /// The members whose keys outlast their processes, sorted.
     package var permanentMembers: [NodeID] {
         Set(certificates.filter { $0.kind == .member && valid.contains($0.id) }.map(\.subject))
