@@ -69,11 +69,15 @@ extension Session {
 struct NodeTests {
     @Test("a stored room's rule is read as it was written; one of a later version is an error")
     func storedPolicy() throws {
-        #expect(try RecordState(decoding: []).policy == .available)
+        #expect(try RecordState(decoding: []).policy == nil)
+        #expect(try RecordState(decoding: [0, 5, 11]).policy == nil)
+        #expect(try RecordState(decoding: [1, 0, 0, 0, 0, 5, 11]).policy == .majority)
         for policy in [.available, .majority, .majority(survivor: .seconds(30))]
             as [MeshConsensus.PartitionPolicy]
         {
-            #expect(try RecordState(decoding: RecordState(policy: policy).encoded).policy == policy)
+            var state = RecordState()
+            state.policy = policy
+            #expect(try RecordState(decoding: state.encoded).policy == policy)
         }
         for wrong in [[9], [1, 0], [0, 0], [0, 3]] as [[UInt8]] {
             #expect(throws: WireError.self, "\(wrong)") { try RecordState(decoding: wrong) }

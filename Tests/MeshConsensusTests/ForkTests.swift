@@ -4,12 +4,12 @@ import Testing
 
 @Suite("Two primary histories") struct ForkTests {
     @Test(
-        "a majority room merges a member that went back in time",
+        "the final commands of a member that went back in time are merged",
         arguments: [1, 30],
         UInt64(1)...4
     )
     func merge(extraWrites: Int, seed: UInt64) throws {
-        var cluster = Cluster(seed: seed, count: 3, change: { $0.policy = .majority })
+        var cluster = Cluster(seed: seed, count: 3)
         cluster.nodes[0].consensus.create(now: cluster.now)
         cluster.wake(0)
         let backup = Cluster.Node(
@@ -18,7 +18,7 @@ import Testing
         )
         for index in 1...2 { cluster.join(index, via: 0) }
         cluster.run(for: .seconds(1))
-        _ = cluster.submit(1)
+        _ = cluster.submit(1, requiresPrimary: true)
         cluster.run(for: .milliseconds(200))
 
         cluster.groups = [1, 0, 0]
@@ -26,8 +26,8 @@ import Testing
         cluster.nodes[0] = backup
         cluster.wake(0)
         cluster.run(for: .seconds(2))
-        for _ in 0..<extraWrites { _ = cluster.submit(0) }
-        _ = cluster.submit(2)
+        for _ in 0..<extraWrites { _ = cluster.submit(0, requiresPrimary: true) }
+        _ = cluster.submit(2, requiresPrimary: true)
         cluster.run(for: .milliseconds(200))
         #expect(cluster.acknowledged.count == extraWrites + 2)
 

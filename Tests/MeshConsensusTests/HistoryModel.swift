@@ -39,7 +39,6 @@ struct HistoryModel {
         (disks, self.restoresBackups) = (1 + random.next() % count, restoresBackups)
         var log = ReplicatedLog(
             owner: peer(1),
-            policy: .available,
             machine: spy,
             digest: quickDigest,
             verify: { _ in true },

@@ -115,8 +115,8 @@ import Testing
         cluster.run(for: .seconds(3))
         cluster.submit(2, requiresPrimary: true)
         cluster.submit(0, requiresPrimary: true)
-        cluster.run(for: .milliseconds(300))
-        #expect(cluster.refusals == [.notPrimary])
+        cluster.run(for: .milliseconds(3300))
+        #expect(cluster.refusals == [.suspended(have: 1, need: 2)])
         #expect(cluster.acknowledged.count == 1)
     }
 

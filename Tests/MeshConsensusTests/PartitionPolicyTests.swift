@@ -3,7 +3,7 @@ import Testing
 
 @testable import MeshConsensus
 
-/// The two quorum rules alone, and a room that comes back by itself under each.
+/// The encoding of policies, and the configurations that a primary view must outweigh.
 @Suite("Partition policies — 30-consensus §3") struct PartitionPolicyTests {
     static let policies: [PartitionPolicy] = [
         .available, .majority, .majority(survivor: .seconds(30)),
@@ -33,16 +33,6 @@ import Testing
                 "\(words)"
             )
         }
-    }
-
-    @Test("one promise for a counter with majority; of two the higher tag with available")
-    func promises() {
-        let (low, high) = (Epoch(counter: 4, proposer: 1), Epoch(counter: 4, proposer: 2))
-        let later = Epoch(counter: 5, proposer: 0)
-        #expect(PartitionPolicy.available.mayPromise(high, promised: low))
-        #expect(!PartitionPolicy.available.mayPromise(low, promised: high))
-        #expect(!PartitionPolicy.majority.mayPromise(high, promised: low))
-        #expect(PartitionPolicy.majority.mayPromise(later, promised: high))
     }
 
     @Test("what is older than the newest committed goes; of equal attempts the newest stays")
@@ -104,31 +94,17 @@ import Testing
         }
     }
 
-    @Test("a node back alone: available goes on, majority waits, a survivor waits so long")
+    @Test("a node that is back alone without its log is primary only after an adoption")
     func resumed() {
-        func room(_ policy: PartitionPolicy) -> Cluster {
-            var cluster = Cluster(seed: 7, count: 1) { $0.policy = policy }
-            cluster.nodes[0].consensus.resume(now: cluster.now)
-            cluster.wake(0)
-            cluster.run(for: .seconds(1))
-            return cluster
-        }
-        var alone = room(.available)
-        #expect(alone.nodes[0].consensus.view?.primary == false)
-        alone = room(.majority)
+        var alone = Cluster(seed: 7, count: 1)
+        alone.nodes[0].consensus.resume(now: alone.now)
+        alone.wake(0)
         alone.run(for: .seconds(60))
-        #expect(alone.nodes[0].consensus.view == nil)
-        #expect(alone.nodes[0].consensus.suspension == .suspended(have: 1, need: 2))
+        #expect(alone.nodes[0].consensus.view?.primary == false)
         alone.nodes[0].consensus.adoptPrimary(now: alone.now)
         alone.wake(0)
         alone.run(for: .seconds(1))
         #expect(alone.nodes[0].consensus.view?.primary == true)
         #expect(alone.nodes[0].consensus.view?.forced == true)
-        alone = room(.majority(survivor: .seconds(5)))
-        #expect(alone.nodes[0].consensus.view == nil)
-        alone.run(for: .seconds(6))
-        #expect(alone.nodes[0].consensus.view?.primary == false)
-        #expect(alone.nodes[0].consensus.view?.forced == true)
-        #expect(alone.nodes[0].consensus.role == .leader)
     }
 }

@@ -122,7 +122,7 @@ struct StoredRoomTests {
 
         let resumed = try out.record(mergedWith: granted())
         #expect(resumed.roster?.revoked == [keys[2].nodeID])
-        #expect(resumed.policy == (hasLeft ? nil : .majority))
+        #expect(resumed.policy == .majority)
     }
 
     @Test("a room with others rejects a key that it does not list")

@@ -351,7 +351,6 @@ struct WireFormatTests {
             .join(
                 Message.Join(
                     ability: 128,
-                    policy: 0,
                     heads: [Message.Head(index: 9, hash: node(7).digest)]
                 )
             )

@@ -354,47 +354,25 @@ import Testing
         try checker.check(committed(4, 1), apart)
     }
 
-    @Test(
-        "with majority, two histories and two leaders of a counter are found, until one is forced"
-    )
-    func single() throws {
-        func applied(
-            _ counter: UInt64,
-            _ proposer: UInt64,
-            _ index: UInt64,
-            _ hash: UInt64
-        )
-            -> Observation
-        {
-            Self.seen {
-                let epoch = Epoch(counter: counter, proposer: proposer)
-                $0.applied = Position(epoch: epoch, index: index)
-                $0.appliedHash = Digest(words: (hash, 0, 0, 0))
-            }
+    @Test("a final answer that is uncommitted or stale, and a refused write that runs, are found")
+    func finalAnswers() throws {
+        var checker = FinalAnswers()
+        try checker.answer(1, at: Self.position(2, 5), isCommitted: true)
+        checker.begin(read: 2)
+        try checker.refuse(3)
+        try checker.apply(4)
+        let faults: [(inout FinalAnswers) throws -> Void] = [
+            { try $0.answer(5, at: Self.position(3, 6), isCommitted: false) },
+            { try $0.answer(2, at: Self.position(2, 4), isCommitted: true) },
+            { try $0.apply(3) }, { try $0.refuse(4) },
+        ]
+        for fault in faults {
+            var copy = checker
+            #expect(throws: Violation.self) { try fault(&copy) }
         }
-        var checker = SingleHistory()
-        try checker.check(applied(1, 1, 1, 11))
-        try checker.check(applied(2, 1, 2, 12))
-        try checker.check(applied(1, 1, 1, 11))
-        #expect(throws: Violation.self) {
-            var checker = checker
-            try checker.check(applied(2, 1, 1, 99))
-        }
-        #expect(throws: Violation.self) {
-            var checker = checker
-            try checker.check(applied(2, 5, 3, 13))
-        }
-        var forced = applied(3, 5, 1, 99)
-        forced.view = View(
-            epoch: Epoch(counter: 3, proposer: 5),
-            members: [],
-            start: Self.position(3, 1),
-            startHash: .zero,
-            primary: false,
-            forced: true
-        )
-        try checker.check(forced)
-        try checker.check(applied(2, 5, 1, 98))
+        try checker.answer(2, at: Self.position(2, 5), isCommitted: true)
+        checker.end()
+        try checker.answer(5, at: Self.position(3, 6), isCommitted: false)
     }
 
     @Test("the weight is lost only where no part of the core outweighs what it requires")
@@ -423,22 +401,11 @@ import Testing
             )
         }
         // Alone of three, and with a second one; the newcomer weighs nothing.
-        #expect(Weight([one(2, .suspended, [old])]).isLost)
-        #expect(Weight([one(2, .suspended, [old]), one(7, .suspended, nil)]).isLost)
-        #expect(!Weight([one(2, .suspended, [old]), one(3, .suspended, [old])]).isLost)
-        // Who waits for a view that cannot be any more is left out, where the others suffice.
-        #expect(
-            !Weight([
-                one(1, .suspended, [old]), one(3, .suspended, [old]),
-                one(2, .suspended, [old, attempt]),
-            ]).isLost
-        )
-        #expect(
-            Weight([one(3, .suspended, [old]), one(2, .suspended, [old, attempt])]).isLost
-        )
-        // Where somebody leads, or the room is not of the majority, nothing is lost.
-        #expect(!Weight([one(2, .leader, [old])]).isLost)
-        #expect(!Weight([one(2, .member, [old])]).isLost)
+        #expect(Weight([one(2, .leader, [old])]).lacksQuorum)
+        #expect(Weight([one(2, .leader, [old]), one(7, .member, nil)]).lacksQuorum)
+        #expect(!Weight([one(2, .leader, [old]), one(3, .member, [old])]).lacksQuorum)
+        // A view that may have committed counts too.
+        #expect(Weight([one(3, .leader, [old]), one(2, .member, [old, attempt])]).lacksQuorum)
     }
 
     @Test("an acknowledgment below the promise is found, in its bytes too")

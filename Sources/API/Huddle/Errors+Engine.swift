@@ -35,18 +35,6 @@ extension HuddleError {
     init(_ failure: SubmitFailure) {
         switch failure {
         case .notJoined: self = .noRoom
-        case .refused(.suspended(let have, let need)):
-            let reason: String =
-                have < need ? "\(have) of \(need) required" : "they have not formed a majority yet"
-            self.init(
-                .suspended,
-                "too few room members with a vote are reachable: \(reason)",
-                hint: "reconnect the servers, or else the members that were running last; call "
-                    + "Room.adoptPrimary() if they are gone for good",
-                commandHint:
-                    "start or reconnect the members that 'huddle status' waits for; if they are gone "
-                    + "for good, or had no stored state, run 'huddle adopt'"
-            )
         case .refused(.notPrimary):
             self.init(
                 .notPrimary,
@@ -109,6 +97,8 @@ extension HuddleError {
         case .outOfRange: (.refused, "the number is out of range")
         case .moveDecided: (.refused, "the move has already been decided")
         case .stale: (.refused, "the current item or playback position has changed")
+        case .fenced:
+            (.lockLost, "nothing was written, because the lock that the write was under has ended")
         case .noSuchAttachment: (.refused, "no such attachment")
         case .noSuchConflict: (.noConflict, "the conflict does not exist or is already resolved")
         }

@@ -55,14 +55,14 @@ extension Node {
             }
         case .audit(let event): eventLog?.record(event, on: self)
         case .view(let summary):
-            let wasSuspended = stay.view?.suspension != nil
+            let wasRecovering: Bool = stay.view?.isRecovering == true
             stay.view = summary
-            if wasSuspended != (summary.suspension != nil) {
+            if wasRecovering != summary.isRecovering {
                 for hub in registry.hubs where hub.participation.local != nil {
-                    hub.participation.events.send(wasSuspended ? .back : .away)
+                    hub.participation.events.send(wasRecovering ? .back : .away)
                 }
+                publishHosts()
             }
-            if wasSuspended != (summary.suspension != nil) { publishHosts() }
             tell(.view(RoomView(summary)))
             if summary.isUsable {
                 joinSharedSession()
@@ -112,7 +112,9 @@ extension Node {
             notices.show(payload, from: participant(sender), on: self)
         case .missedMessages(let session):
             registry[session].participation.events.send(.away)
-            if stay.view?.suspension == nil { registry[session].participation.events.send(.back) }
+            if stay.view?.isRecovering != true {
+                registry[session].participation.events.send(.back)
+            }
         case .drainWanted(let session):
             for (_, queue) in registry[session].queues { queue.update { $0.reportUntilDrained() } }
         case .covered(let session, let cut):
@@ -192,7 +194,7 @@ extension Node {
             tell(.conflictSettled(session, Conflict.Subject(subject), key: key))
         case .participantLeft(let id, let participant, let reason):
             registry[id].apply(event, on: self)
-            // A majority room does not restore what it has dropped, as a merge does.
+            // Only a merge restores a participant that the room has dropped, and a return may need none.
             if id == .shared, participant.process == driver.engine.process,
                 reason == .expired || reason == .unobserved
             {

@@ -123,6 +123,7 @@ extension Node {
     func submit(
         _ command: RoomCommand,
         session: SessionKey,
+        terms: WriteTerms = WriteTerms(),
         within timeout: Duration = writeTimeout,
         cancellation: Cancellation = .endsWait
     ) async throws(HuddleError) -> Committed {
@@ -132,7 +133,7 @@ extension Node {
         }
         try require(session.membership)
         return try await committed(within: timeout, cancellation: cancellation) {
-            .submit($0, command, session: session.id, level: .majority)
+            .submit($0, command, session: session.id, level: .majority, terms: terms)
         }
     }
 
@@ -183,20 +184,26 @@ extension Node {
         do {
             committed = try result.get()
         } catch {
-            throw HuddleError(error)
+            throw self.error(for: error)
         }
         if case .refused(let refusal) = committed.result { throw HuddleError(refusal) }
         return committed
     }
 
     /// Waits until the local state holds everything the room had accepted when this was called.
-    package func catchUp(within timeout: Duration = .seconds(10)) async throws(HuddleError) {
-        let event = await perform(within: timeout) { .read($0, .linearizable) }
+    ///
+    /// With `isFinal`, only the primary side can tell; `nil` leaves that to the policy.
+    package func catchUp(
+        isFinal: Bool? = nil,
+        within timeout: Duration = .seconds(10)
+    ) async throws(HuddleError) {
+        let level: ReadLevel = isFinal ?? writesAreFinal ? .final : .linearizable
+        let event = await perform(within: timeout) { .read($0, level) }
         guard case .readReady(_, let result)? = event else {
             throw isStopped || Task.isCancelled
                 ? abandoned : .unresponsive("the room did not respond in time")
         }
-        if case .failure(let failure) = result { throw HuddleError(failure) }
+        if case .failure(let failure) = result { throw error(for: failure, isRead: true) }
     }
 }
 

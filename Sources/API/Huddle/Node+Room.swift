@@ -77,7 +77,9 @@ extension Node {
             )
         }
         // A read shows whether this node has the majority now, rather than when it last heard the others.
-        if member != .zero, driver.engine.policy?.isMajority == true { try? await catchUp() }
+        if member != .zero, driver.engine.policy?.isMajority == true {
+            try? await catchUp(isFinal: false)
+        }
         guard !Task.isCancelled else { throw .cancelled }
         let event: Event? = await perform(cancellation: .ignored) { .remove($0, member) }
         guard case .removed(_, let isDone)? = event else { throw abandoned }
@@ -154,18 +156,6 @@ extension Node {
         }
     }
 
-    // MARK: Leaving
-
-    /// The rule of the room that the node is in.
-    var partitionPolicy: PartitionPolicy {
-        driver.engine.policy.map(PartitionPolicy.init) ?? .available
-    }
-
-    func adoptPrimary() throws(HuddleError) {
-        guard case .joined = lifeCycle.phase else { throw .noRoom }
-        handle(.adoptPrimary)
-    }
-
     // MARK: Storage
 
     /// What is or was wrong with this node's stored copy of the room, as sentences for people.
@@ -227,7 +217,7 @@ extension Node {
         try storage.load(for: id)?.addresses.isEmpty == false
     }
 
-    /// The policy of the stored room with this name.
+    /// The policy that was chosen for the stored room with this name, if any was.
     package func policy(ofStoredRoom name: String) throws(HuddleError) -> PartitionPolicy? {
         try storage.load(for: id, named: name)?.policy.map(PartitionPolicy.init)
     }

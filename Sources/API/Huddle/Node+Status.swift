@@ -33,12 +33,12 @@ extension Node {
 
     /// Whether a member is there.
     ///
-    /// A node that is suspended, recovering or unable to write installs no view, so its state does
+    /// A node that is recovering or unable to write installs no view, so its state does
     /// not show who has gone.
     func countsAsPresent(_ member: RoomMember, isLocal: Bool) -> Bool {
         let node: NodeID = member.process.nodeID
         guard !driver.engine.isRecovering else { return isLocal || driver.engine.isInReach(node) }
-        let isCurrent: Bool = stay.view?.suspension == nil && storeFailure == nil
+        let isCurrent: Bool = storeFailure == nil
         return member.isPresent && (isLocal || isCurrent || driver.engine.isInReach(node))
     }
 

@@ -32,6 +32,8 @@ public struct NodeConfiguration: Sendable {
     ///
     /// 0, the default, takes the node's previous port, else one from 18518 to 18525, else any free one.
     public var port: UInt16 = 0
+    /// The grants that all writes are under, as in the command of `huddle lock`; `nil` if they are malformed.
+    package var inheritedFences: [Fence]? = Fence.inherited
     /// Which networks the node uses.
     public var reach: Reach = .everywhere
     /// The names of the interfaces to use besides loopback; `nil`, the default, uses all.

@@ -1,19 +1,21 @@
 import MeshConsensus
 
-/// What a room does when its members lose sight of each other; chosen when it is made, for ever.
+/// Says which sides of a partition take writes.
+///
+/// Under both policies, every side can meet, send messages and files, and play. See <doc:ReplicatedState>.
 public enum PartitionPolicy: Hashable, Sendable {
-    /// Every side goes on, alone if need be. When they meet again, one deterministic merge joins what
-    /// they did; what no rule can join is in ``Room/conflicts``.
-    case available
-    /// Only the side with more than half of the members goes on; there is one history.
+    /// Every write is mergeable: any side takes it, and a condition holds only on that side.
     ///
-    /// Of two sides of equal size the one with the first member in rank goes on, so a room of two
-    /// survives the loss of one of them, and not of the other. Elsewhere writes and fresh reads end with
-    /// ``HuddleError/Kind/suspended``. With `survivor`, such a side goes on after so long a time all the
-    /// same, and from then on the room keeps no more than what ``available`` promises.
+    /// When the sides meet again they merge, and what cannot be joined is in ``Room/conflicts``.
+    case available
+    /// Only the primary side takes writes and reads that are not local, so its answers are final.
+    ///
+    /// On any other side they wait three seconds for it, and then fail with ``HuddleError/Kind/suspended``,
+    /// unless a write is marked as mergeable. With `survivor`, a side that has not been primary for that long
+    /// takes all writes as mergeable.
     case majority(survivor: Duration?)
 
-    /// Only the side with more than half of the members goes on.
+    /// The default: only the primary side takes writes.
     public static let majority = Self.majority(survivor: nil)
 
     init(_ policy: MeshConsensus.PartitionPolicy) {

@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshEngine
 import MeshSession
 public import MeshWire
@@ -130,12 +131,20 @@ public struct Room: Sendable {
 
     /// The rule that the room follows when its members lose sight of each other.
     public var policy: PartitionPolicy {
-        get async { await node.read(in: membership) { $0.partitionPolicy } ?? .available }
+        get async { await node.read(in: membership) { $0.partitionPolicy } ?? .majority }
+    }
+
+    /// Changes the policy for all members; one that is away follows it when it returns.
+    ///
+    /// - Throws: `suspended` unless this node is on the primary side.
+    public func setPolicy(_ policy: PartitionPolicy) async throws(HuddleError) {
+        let room: SessionKey = SessionKey(id: .zero, membership: membership)
+        _ = try await node.submit(.setPolicy(policy.inner, isChange: true), session: room)
     }
 
     /// Makes the members in reach the room, by a person's word, where those with the weight are gone.
     ///
-    /// For a side of a split that is not primary, or that is suspended. Should the others come back after
+    /// For a side of a split that is not primary. Should the others come back after
     /// all, both sides are merged, theirs wins, and what cannot be joined is in ``conflicts``. Answers at
     /// once; the view that follows is told as ``RoomUpdate/view(_:)``. No effect in a primary view.
     public func adoptPrimary() async throws(HuddleError) {
@@ -178,9 +187,9 @@ public struct RoomView: Hashable, Sendable {
     public let leader: NodeID?
     /// Whether this side of a split is the room's primary one.
     public let isPrimary: Bool
-    /// Whether it takes writes now.
+    /// Whether it has formed, so that this side works; its writes may still wait, as ``suspension`` says.
     public let isUsable: Bool
-    /// Why it takes no writes, in a room that follows ``PartitionPolicy/majority``; `nil` if it does.
+    /// Why writes and reads wait for the primary side; `nil` if they do not.
     public let suspension: Suspension?
 
     /// Too few of the members are in reach.

@@ -5,7 +5,7 @@ public import MeshWire
 public enum SessionEvent: Sendable, Equatable {
     /// This node is a participant.
     case joined(Participant)
-    /// This node is out of touch with the session: the room is suspended here, or others have
+    /// This node is out of touch with the session: it has just restarted, or others have
     /// dropped this participant after the grace period and sent messages without it.
     case away
     /// This node is in touch again. It may have missed messages; ``Session/state()`` catches up.

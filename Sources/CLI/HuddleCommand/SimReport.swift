@@ -98,9 +98,6 @@ extension Violation {
             "a reliable message reaches every remaining recipient exactly once, in channel order"
         case ParticipantLifecycle.invariant:
             "a participant joins once, before its messages, and leaves at most once"
-        case SingleHistory.invariant:
-            "under the majority policy, each index has one committed entry and each epoch "
-                + "counter has one committing leader"
         default: invariant
         }
     }

@@ -89,8 +89,8 @@ package actor Daemon: LoopActor {
     /// Reports that the node has entered its room at startup, or has given that up.
     package func didEnterRoom() async {
         await services.tasks.run { [node, gate = services.gate] in
-            // Under this policy, a node is suspended only while it looks for the others after a restart.
-            while let room = await node.room, await room.policy == .available,
+            // After a restart, a node looks for the others before it forms a view.
+            while let room = await node.room,
                 await room.view?.isUsable != true,
                 await node.storeFailure == nil,
                 (try? await node.pause(for: .milliseconds(20))) != nil

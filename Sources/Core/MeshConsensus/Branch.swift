@@ -5,6 +5,8 @@ struct HandedBranch: Sendable {
     var branch: Message.Branch
     var state: any StateMachine
     var base: (any StateMachine)?
+    /// Whether the branch may have answered final commands that the winner lacks.
+    var hasRivalPrimary: Bool = true
 
     /// Reads the states of a branch.
     init(_ branch: Message.Branch, pristine: any StateMachine, pages: PageLookup) throws(WireError)
@@ -114,7 +116,6 @@ struct BranchMerger {
 
     /// The commands of my history at the positions that are asked for, in order.
     ///
-    /// One that requires the primary stands where it was confirmed, and superseded if nobody has.
     /// Beyond the bound the oldest are left out: the states tell what they did, not who did it.
     private func commands(
         where isWanted: (Position) -> Bool
@@ -127,24 +128,12 @@ struct BranchMerger {
         for entry in log.entries.reversed() where isWanted(entry.position) {
             switch entry.body {
             case .command(let command):
-                if let outcome = outcome(of: command, at: entry.position) {
-                    add(.init(position: entry.position, command: command, outcome: outcome))
-                }
-            case .noop:
-                guard let command = entry.confirmed else { continue }
                 add(.init(position: entry.position, command: command, outcome: .applied))
             case .merge(let record):
                 isWhole = isWhole && record.isComplete
                 for command in record.commands.reversed() { add(command) }
-            case .view, .page: break
+            case .view, .noop, .page: break
             }
-        }
-        // Those that wait are known beyond the log.
-        for waiting in replica.unconfirmed.reversed()
-        where waiting.position.index <= log.base.index {
-            add(
-                .init(position: waiting.position, command: waiting.command, outcome: .superseded)
-            )
         }
         // Several merge entries can list one command; the oldest has the outcome that took effect.
         var positions: Set<Position> = []
@@ -157,16 +146,6 @@ struct BranchMerger {
             return bytes <= Self.handedCommandBytes
         }.count
         return (all.suffix(kept), isWhole && kept == all.count)
-    }
-
-    /// What a command did where it stands; `nil` if its effect stands elsewhere.
-    private func outcome(of command: Command, at position: Position) -> MergeOutcome? {
-        guard command.requiresPrimary else { return .applied }
-        return switch replica.origins.answer(command.origin, command.sequence) {
-        case .unknown, .refused: .superseded
-        case .done(let outcome): outcome.position == position ? .applied : nil
-        case .expired: nil
-        }
     }
 
     /// What fits a message of 16 MiB besides states and results.
@@ -200,7 +179,9 @@ struct BranchMerger {
         while ours.applied.index < log.head, let entry = log[ours.applied.index + 1] {
             _ = ours.apply(entry, within: source.retention) { verifier.isGenuine($0) }
         }
-        let branch = handed.branch
+        var branch: Message.Branch = handed.branch
+        var abandoned: [MergedCommand] = []
+        if !handed.hasRivalPrimary { abandoned = branch.removeFinalCommands() }
         let listed: Lineage = Lineage(views: ours.lineage, head: log.head)
         let shared: SharedHistory = SharedHistory(winner: memory(listed), loser: handed.memory)
         let history: Lineage = listed.filled(from: handed.history)
@@ -213,24 +194,15 @@ struct BranchMerger {
             let record = branch.origins.first { $0.origin == command.origin }
             let answer = record?.answer(command.sequence) ?? .unknown
             if case .done(let outcome) = answer { theirs = outcome.result }
-            // What waited for a primary leader did nothing there that could differ.
-            let hadWaited =
-                command.requiresPrimary && former.outcome == .superseded
-                && (answer == .unknown || answer == .refused)
             var fate = former
             func compare(_ result: [UInt8]?) {
                 let isSame =
-                    hadWaited || ours.machine.isSameOutcome(of: command, theirs, result)
+                    ours.machine.isSameOutcome(of: command, theirs, result)
                 fate.outcome = isSame ? .duplicate : .conflict
             }
             switch ours.origins.answer(command.origin, command.sequence) {
             case .done(let outcome): compare(outcome.result)
             case .expired: compare(nil)
-            case .refused: if !hadWaited { fate.outcome = .conflict }
-            case .unknown where hadWaited:
-                // It waits here too, or nowhere any more.
-                guard ours.isUnconfirmed(command.origin, command.sequence) else { break }
-                fate.outcome = .duplicate
             case .unknown:
                 // What had no effect there has none here.
                 guard former.outcome == .applied || former.outcome == .joined else { break }
@@ -254,7 +226,9 @@ struct BranchMerger {
                 repeated: RepeatFinder(branch, history: shared).repeats(in: log, of: ours),
                 history: shared,
                 epoch: branch.epoch,
-                winners: (replica.view?.members ?? []).map(\.process)
+                winners: (replica.view?.members ?? []).map(\.process),
+                hasRivalPrimary: handed.hasRivalPrimary,
+                abandoned: abandoned.filter { !history.covers($0.position) }.map(\.command)
             )
         )
         let taken: [LineageView] = branch.views.filter {
@@ -306,5 +280,16 @@ struct BranchMerger {
         }
         absences.add(members, unlessIn: merged.view, limit: source.retention.absences)
         return absences
+    }
+}
+
+extension Message.Branch {
+    /// Removes the commands that required the primary side, and their results, and returns those commands.
+    ///
+    /// The winner has all of them that were answered. An origin that still waits for another runs it again.
+    fileprivate mutating func removeFinalCommands() -> [MergedCommand] {
+        for index in origins.indices { origins[index].outcomes.removeAll(where: \.requiresPrimary) }
+        defer { commands.removeAll(where: \.command.requiresPrimary) }
+        return commands.filter(\.command.requiresPrimary)
     }
 }

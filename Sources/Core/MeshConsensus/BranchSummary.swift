@@ -6,8 +6,9 @@ struct BranchSummary: Hashable, Sendable {
     var head: Position
     var headHash: Digest
     var commit: UInt64
-    /// The last entry of the newest committed primary view.
-    var primaryEnd: Position
+    var primary: PrimaryMark
+    /// The newest primary view that the branch knows to have committed; how far, if that is its present view.
+    var committedPrimary: Position
     var members: [Member]
     /// The newest views of the branch, oldest first, the present one last.
     var lineage: [LineageView]
@@ -17,7 +18,8 @@ struct BranchSummary: Hashable, Sendable {
     /// Total and antisymmetric for two different branches: the last rule compares head hashes, and
     /// epochs stand behind it.
     func outranks(_ other: BranchSummary) -> Bool {
-        if primaryEnd != other.primaryEnd { return primaryEnd > other.primaryEnd }
+        if primary.isAhead(of: other.primary) { return true }
+        if other.primary.isAhead(of: primary) { return false }
         if let fork = history.newestCommon(with: other.history) {
             let mine = count(of: fork.tags)
             let theirs = other.count(of: fork.tags)
@@ -50,12 +52,13 @@ struct BranchSummary: Hashable, Sendable {
 
 extension BranchSummary: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.put(epoch, head, headHash, commit, primaryEnd, members, lineage)
+        writer.put(epoch, head, headHash, commit, primary, committedPrimary, members, lineage)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (epoch, head, headHash) = try (reader.take(), reader.take(), reader.take())
-        (commit, primaryEnd, members) = try (reader.take(), reader.take(), Member.readList(&reader))
+        (commit, primary, committedPrimary) = try (reader.take(), reader.take(), reader.take())
+        members = try Member.readList(&reader)
         lineage = try reader.take(atMost: ConsensusLimits.offeredLineage)
     }
 }

@@ -39,8 +39,9 @@ package struct Origin: Hashable, Comparable, Sendable {
 /// A signed request to change the room's state (`30-consensus.md` §8).
 ///
 /// The bytes, little-endian: version u8 · type u16 · level and require u8 (low four bits the level,
-/// bit 7 `requiresPrimary`) · origin NodeID 32 · incarnation u64 · sequence u64 ·
-/// acknowledgedUpTo u64 · session 16 (zero: the room) · length u32 · payload · signature 64.
+/// bit 7 `requiresPrimary`, bit 6 fences) · origin NodeID 32 · incarnation u64 · sequence u64 ·
+/// acknowledgedUpTo u64 · session 16 (zero: the room) · length u32 · payload ·
+/// with bit 6, count u8 and room, holder and token u64 of each fence · signature 64.
 /// The origin signs label, room and ``signedBytes``. It may also sign a whole batch
 /// instead; the version is then 2, and a ``BatchProof`` follows the signature.
 package struct Command: Hashable, Sendable {
@@ -48,11 +49,10 @@ package struct Command: Hashable, Sendable {
     package var type: UInt16
     /// When the origin counts it as done.
     package var level: WriteLevel
-    /// Refused unless a committed primary view's leader sequences it; it takes effect, and is answered,
-    /// where a primary leader confirms it after its commit.
+    /// Whether the command is final: only a primary view logs it, and only a primary view's commit answers it.
     ///
-    /// What its origin asked later does not wait for that. In a part that is not primary any more it
-    /// waits for as long as that lasts; if that part loses a merge, it is refused `notPrimary`.
+    /// On any other side it waits, and its origin's later commands pass it. If it was logged just before a
+    /// split, that side applies it too, but no merge takes its effect over.
     package var requiresPrimary: Bool
     /// Who signed it.
     package var origin: Origin
@@ -64,6 +64,8 @@ package struct Command: Hashable, Sendable {
     package var session: SessionID
     /// What the state machine reads; at most ``Limits/editBytes``.
     package var payload: [UInt8]
+    /// The grants that must still hold when the state machine applies it.
+    package var fences: [Fence] = []
     /// The Ed25519 signature, 64 bytes; consensus signs a command that is submitted without one.
     package var signature: [UInt8]
     /// Set if ``signature`` covers a batch.
@@ -98,7 +100,10 @@ package struct Command: Hashable, Sendable {
     package static let signatureBytes = 64
 
     /// The size of the record.
-    var byteCount: Int { Self.overheadBytes + payload.count + (proof?.byteCount ?? 0) }
+    var byteCount: Int {
+        let fenceBytes: Int = fences.isEmpty ? 0 : 1 + 24 * fences.count
+        return Self.overheadBytes + payload.count + fenceBytes + (proof?.byteCount ?? 0)
+    }
 
     /// The bytes that the signature covers, behind label and room: every field before it.
     package var signedBytes: [UInt8] {
@@ -129,7 +134,7 @@ package struct Command: Hashable, Sendable {
         guard version == 1 || version == 2 else { throw .unknownType(version, at: start) }
         type = try reader.read()
         let flags: UInt8 = try reader.read()
-        guard flags & 0x70 == 0 else { throw .reserved(at: start + 3) }
+        guard flags & 0x30 == 0 else { throw .reserved(at: start + 3) }
         guard let level = WriteLevel(rawValue: flags & 0x0f) else { throw .invalid(at: start + 3) }
         self.level = level
         requiresPrimary = flags & 0x80 != 0
@@ -142,6 +147,15 @@ package struct Command: Hashable, Sendable {
             throw .overLimit(UInt64(length), at: reader.offset)
         }
         payload = try reader.readBytes(Int(length))
+        if flags & 0x40 != 0 {
+            let count: Int = Int(try reader.read(UInt8.self))
+            guard (1...Fence.limit).contains(count) else { throw .invalid(at: reader.offset - 1) }
+            for _ in 0..<count {
+                try fences.append(
+                    Fence(room: reader.read(), holder: reader.read(), token: reader.read())
+                )
+            }
+        }
         signature = try reader.readBytes(Self.signatureBytes)
         if version == 2 { proof = try BatchProof(reading: &reader) }
     }
@@ -149,10 +163,14 @@ package struct Command: Hashable, Sendable {
     private func writeFields(version: UInt8, into writer: inout ByteWriter) {
         writer.write(version)
         writer.write(type)
-        writer.write(level.rawValue | (requiresPrimary ? 0x80 : 0))
+        writer.write(level.rawValue | (requiresPrimary ? 0x80 : 0) | (fences.isEmpty ? 0 : 0x40))
         writer.put(origin.nodeID, origin.incarnation, sequence, acknowledgedUpTo)
         writer.write(session)
         writer.write(UInt32(payload.count))
         writer.write(payload)
+        guard !fences.isEmpty else { return }
+        precondition(fences.count <= Fence.limit, "a command has a bounded number of fences")
+        writer.write(UInt8(fences.count))
+        for fence in fences { writer.put(fence.room, fence.holder, fence.token) }
     }
 }

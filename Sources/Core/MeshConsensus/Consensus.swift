@@ -26,7 +26,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     ) {
         let log: ReplicatedLog = ReplicatedLog(
             owner: process,
-            policy: configuration.policy ?? .available,
+            genesisPolicy: configuration.genesisPolicy,
             machine: machine,
             digest: digest,
             verify: verify,
@@ -72,7 +72,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Goes on from a predecessor's disk.
     ///
-    /// Where the policy allows it, the process starts a branch if it finds no quorum within `window`.
+    /// The process starts a branch if it finds no quorum within `window`.
     package mutating func recover(_ state: RecoveredState, within window: Duration, now: Instant) {
         at(now) { $0.recover(state, within: window) }
     }
@@ -82,8 +82,6 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Whether the recovered state may lack something, so that the process has no vote of its own yet.
     package var isStale: Bool { core.context.log.isStale }
-    /// Whether the process keeps a branch that it has left, and whose merge has not committed.
-    package var hasPendingBranch: Bool { core.context.log.pendingBranch != nil }
     /// Whether the process has stepped aside, because its last write has failed or hangs.
     package var isHalted: Bool { core.context.log.isHalted }
 
@@ -100,6 +98,11 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     /// For when those who had the weight are gone for good. The view and all after it say `forced`: if
     /// the others come back after all, theirs wins the merge. No effect in a primary component.
     package mutating func adoptPrimary(now: Instant) { at(now) { $0.adoptPrimary() } }
+
+    /// Lowers the process's rank while its machine sleeps, so that the others win a tie without it.
+    package mutating func setSleeping(_ isSleeping: Bool, now: Instant) {
+        at(now) { $0.setSleeping(isSleeping) }
+    }
 
     /// Becomes a learner of the room that `process` is in; may be called again with others.
     package mutating func join(via process: ProcessID, now: Instant) {
@@ -189,12 +192,14 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         }
         return machine
     }
-    /// The room's partition policy, once it is known; before, the one demanded.
-    package var policy: PartitionPolicy { core.context.log.policy }
-    /// Why a write is refused in a component without quorum: the members heard, and how many it takes.
-    package var suspension: SubmitError? {
-        role == .suspended ? Quorum.shortage(core.context) : nil
-    }
+    /// See ``ConsensusConfiguration/genesisPolicy``; a joiner learns it with the room's state.
+    package var genesisPolicy: PartitionPolicy { core.context.log.genesisPolicy }
+    /// Whether it is settled for now that this process is not on the primary side.
+    package var isCutOff: Bool { core.context.isCutOff }
+    /// The error that tells how many voters are heard, and how many a primary view takes.
+    package var shortage: SubmitError { Quorum.shortage(core.context) }
+    /// Whether the process is about to sleep, and a view that ranks it behind the others has yet to commit.
+    package var owesPrimaryRole: Bool { core.owesPrimaryRole }
     /// The voters without which this side cannot be primary; `nil` if it hears enough of them.
     package var quorumGap: QuorumGap? { isPrimary ? nil : QuorumGap(core.context) }
     /// The configurations that a primary view must outweigh, as far as this process knows.

@@ -4,9 +4,8 @@ package import MeshWire
 package struct ConsensusConfiguration: Sendable {
     /// The room; it enters the genesis hash, never a message.
     package var room: RoomID
-    /// The quorum rule that this process demands of a room; `nil` founds ``PartitionPolicy/available``
-    /// and joins any.
-    package var policy: PartitionPolicy?
+    /// What enters the genesis hash besides the room; Huddle 1.x put the room's policy there.
+    package var genesisPolicy: PartitionPolicy = .available
     /// h: the time between two heartbeats of the leader; shorter finds a crash earlier, costs packets.
     package var heartbeat: Duration = .milliseconds(50)
     /// D for three and more members: silence after which a member is suspect.

@@ -15,6 +15,8 @@ package enum ReadLevel: Sendable {
     case local
     /// As if all writes of the branch stood in one line; costs a round with a commit quorum.
     case linearizable
+    /// The same on the primary side; on any other it waits, as a command that requires the primary does.
+    case final
 }
 
 /// What a process is in its room.
@@ -25,7 +27,7 @@ package enum Role: Hashable, Sendable {
     case member
     /// Its own view was installed by a commit quorum.
     case leader
-    /// Without a quorum, in a room that follows ``PartitionPolicy/majority(survivor:)``.
+    /// Has restarted with a stored log, and looks for the others.
     case suspended
     /// Left, kicked or refused; terminal.
     case left
@@ -49,8 +51,6 @@ package enum JoinRefusal: UInt8, Hashable, Sendable {
     case duplicateIdentity = 3
     /// The process left or was kicked.
     case buried = 4
-    /// The room follows another partition policy.
-    case policyMismatch = 5
     /// What was offered belongs to another genesis.
     case otherRoom = 6
 }
@@ -59,11 +59,12 @@ package enum JoinRefusal: UInt8, Hashable, Sendable {
 package enum SubmitError: Error, Hashable, Sendable {
     /// This process is no member, or no longer one.
     case notJoined
-    /// The command demands the primary component and this is another one, or the part that had ordered it
-    /// lost a merge before the primary confirmed it.
+    /// The command does not wait for the primary side, and this is another one.
     case notPrimary
-    /// `have` members are heard here and `need` must be: the room follows the majority alone.
+    /// The command was not sent, because only `have` of `need` voters are heard here.
     case suspended(have: Int, need: Int)
+    /// The command was sent, but the primary side was lost before it answered.
+    case inDoubt
     /// Too much is waiting: at most 256 commands a process.
     case busy
     /// The payload has more than ``Limits/editBytes``.

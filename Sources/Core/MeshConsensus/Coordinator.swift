@@ -9,7 +9,8 @@ struct Coordinator: Sendable {
     private(set) var joiner: Joiner
     private var pipeline: CommandPipeline
     private var election: Election
-    private var quorum: QuorumWatch
+    /// The time in which to repeat an adoption whose election was cancelled, as by a merge.
+    private var adoption: Range<Instant>?
     private var membership: MembershipManager = MembershipManager()
     private var server: SnapshotServer = SnapshotServer()
     private var departure: Departure? { didSet { context.isLeaving = departure != nil } }
@@ -31,7 +32,7 @@ struct Coordinator: Sendable {
         let now: Instant = context.now
         (self.context, lastTick, joiner) = (context, now, Joiner(now: now))
         (pipeline, merges) = (CommandPipeline(now: now), MergeNegotiator(now: now))
-        (election, quorum) = (Election(now: now), QuorumWatch(now: now))
+        election = Election(now: now)
         (monitor, relays) = (PeerMonitor(now: now), RelayRouter())
         auditor = HeadAuditor(now: now)
     }
@@ -72,14 +73,13 @@ struct Coordinator: Sendable {
 
     mutating func create(isFounding: Bool, promised: Epoch = .zero) {
         guard context.log.genesis == nil, context.role == .joining else { return }
-        let policy: PartitionPolicy = context.log.policy
+        let policy: PartitionPolicy = context.log.genesisPolicy
         let genesis: Digest = context.log.genesis(of: context.configuration.room, policy: policy)
         context.log.start(genesis: genesis, policy: policy, isResumed: !isFounding)
         if promised > context.log.promised { context.log.promise(promised) }
         election.observe(promised)
-        // What a resumed room had decided is unknown here, so a majority of it has to be found first.
-        guard isFounding || !policy.isMajority else { return suspend() }
-        let first: Proposal = Proposal(.change, members: [context.newMember], context)
+
+        let first: Proposal = Proposal(.change, members: [context.newMember])
         perform(election.propose(first, &context))
     }
 
@@ -92,14 +92,11 @@ struct Coordinator: Sendable {
         context.discardEvents()
         context.emit(.stateReplaced(context.log.replica.applied))
         joiner.recover(within: window, context)
-        if joiner.recovery != nil { suspend() }
+        if joiner.recovery != nil { context.become(.suspended) }
     }
 
     mutating func join(via process: ProcessID) {
-        // As a learner, a suspended leader would replace the view that it still leads.
-        guard joiner.mayJoin(context), !context.isLeading, process.tag != context.me.tag else {
-            return
-        }
+        guard joiner.mayJoin(context), process.tag != context.me.tag else { return }
         joiner.add(process, now: context.now)
         joiner.askNext(&context)
     }
@@ -186,19 +183,34 @@ struct Coordinator: Sendable {
     }
 
     /// Makes the members that are heard the primary view, whatever was required before.
-    mutating func adoptPrimary(isRepeated: Bool = false) {
+    mutating func adoptPrimary() { proposeAdoption(until: context.now + Timeout.adoption) }
+
+    /// Lowers this process's rank until it wakes, so that the others win a tie without it.
+    mutating func setSleeping(_ isSleeping: Bool) { context.setSleeping(isSleeping) }
+
+    /// Whether this process is about to sleep, and would take the deciding vote along.
+    var owesPrimaryRole: Bool {
+        guard context.isAsleep, context.role != .left, let view = context.view, view.primary,
+            view.voters.count > 1
+        else { return false }
+        let isLowered: Bool = view.member(tag: context.me.tag)?.ability == context.ability
+        return isLowered ? !context.log.isViewCommitted : view.voters[0] == context.me.voter
+    }
+
+    private mutating func proposeAdoption(until end: Instant) {
+        adoption = nil
         guard context.log.genesis != nil, context.role != .left, departure == nil,
             context.role != .joining || context.log.isResumed,
             !(context.isPrimary && context.isUsable)
         else { return }
-        quorum.didAdopt(isRepeated: isRepeated, now: context.now)
+        adoption = min(context.now + Timeout.vetoedAdoption, end)..<end
         let limit: Duration = context.detection.longest
         let members: [Member] =
             (context.view?.members ?? []).filter {
                 context.peers[$0.process.tag].map { context.now - $0.lastHeard < limit } ?? false
             } + [context.view?.member(tag: context.me.tag) ?? context.newMember]
         let proof: [Epoch] = context.view.map { [$0.epoch] } ?? []
-        propose(Proposal(.suspicion, members: members, proof: proof, force: .primary, context))
+        propose(Proposal(.suspicion, members: members, proof: proof, isAdoption: true))
     }
 
     // MARK: Timers
@@ -216,7 +228,7 @@ struct Coordinator: Sendable {
         monitor.tick(&context)
         joiner.askNext(&context)
         tickLeader()
-        tickQuorum()
+        tickRole()
         if joiner.recovery == nil { tickFollower() } else { tickRecovery() }
         if election.isRunning {
             perform(election.tick(prefersQuorum: joiner.prefersQuorum(context), &context))
@@ -279,7 +291,7 @@ struct Coordinator: Sendable {
     private var viewDeadline: Instant {
         var next: Instant = min(joiner.deadline(context), merges.deadline(context))
         next = min(next, pendingBranch.nextOffer, membership.deadline(context))
-        next = min(next, quorum.deadline(promisedAt: election.promisedAt, context))
+        if let adoption { next = min(next, adoption.lowerBound) }
         if let recovery = joiner.recovery { return min(next, recovery.nextTick(now: context.now)) }
         guard context.view != nil else { return next }
         if context.log.promised > context.log.epoch,
@@ -287,8 +299,7 @@ struct Coordinator: Sendable {
         {
             next = min(next, election.installDeadline(context))
         }
-        if let turn = election.campaignAt { return min(next, turn) }
-        return context.role == .suspended && !joiner.hasContacts ? context.now : next
+        return min(next, election.campaignAt ?? .distantFuture)
     }
 
     private mutating func tickLeader() {
@@ -309,43 +320,32 @@ struct Coordinator: Sendable {
             || pipeline.leader?.needsNewView(context) == true
             || MembershipManager.areServersOutdated(in: view, context)
         guard !suspects.isEmpty || wantsChange && membership.mayChangeView(now: now) else { return }
-        // Without a quorum, an attempt would only raise the epoch.
-        guard
-            !context.log.needsMajority
-                || now >= election.campaignAt ?? .zero
-                    && Quorum.isPossible(with: Quorum.heard(context), context)
-        else { return }
         propose(membership.proposal(after: view, without: suspects, context))
     }
 
     private mutating func tickFollower() {
-        guard let view = context.view, context.role == .member || context.role == .suspended,
-            !context.isLeading
+        guard let view = context.view, context.role == .member, !context.isLeading
         else { return }
         monitor.probeRandomMember(&context)
         guard !election.isRunning, joiner.target == nil else { return }
         guard context.log.isMember else {
             // The log was learned, but its leader has not admitted this process.
-            if context.log.needsMajority {
-                if !joiner.hasContacts, let leader = view.leader { rejoin(via: leader) }
-            } else if context.now - context.log.viewSince > Timeout.admission {
+            if context.now - context.log.viewSince > Timeout.admission {
                 campaign(with: [])
             }
             return
         }
-        guard let leader = view.leader, !election.awaitsInstall(context),
-            !joiner.isRejoining(context)
+        guard let leader = view.leader, !election.awaitsInstall(context)
         else { return }
         let isSuspected: Bool =
             Probing.watch(leader, vouching: context.timeout(.vouching, for: leader), &context)
-            || context.role == .suspended && !joiner.hasContacts
             || context.peers.isDistrusted(leader.tag)
         // Any member may form a view, but the first server takes it over at once.
         if view.hasServers, !view.isVoter(leader), view.voters[0] == context.me.voter,
             !isSuspected, context.isUsable, departure == nil,
             election.acceptsHandover(of: view, context)
         {
-            return propose(Proposal(takeoverOf: view, context))
+            return propose(Proposal(takeoverOf: view))
         }
         guard election.takeTurn(against: leader, isSuspected: isSuspected, context) else { return }
         campaign(with: view.members.filter { $0.process != leader })
@@ -359,19 +359,14 @@ struct Coordinator: Sendable {
         }
     }
 
-    private mutating func tickQuorum() {
-        if election.isPlanning { quorum.recordQuorum(now: context.now) }
-        let leadsQuorum: Bool = pipeline.leader?.hasQuorum == true
-        switch quorum.tick(leadsQuorum: leadsQuorum, election: election, context) {
-        case nil: break
-        case .suspend: suspend()
-        case .startBranch: campaign(with: context.view?.members ?? [], force: .survivor)
-        case .repeatAdoption: adoptPrimary(isRepeated: true)
-        case .continueBranch: context.become(.member)
-        case .resume:
-            joiner.stopJoining()
-            context.become(context.isLeading && context.log.isViewCommitted ? .leader : .member)
-            drive { $0.retryRequests(&$1) }
+    /// Repeats an adoption, or gives up the deciding vote before a sleep.
+    private mutating func tickRole() {
+        if adoption?.upperBound ?? .distantFuture <= context.now { adoption = nil }
+        guard !election.isRunning, departure == nil else { return }
+        if let adoption, adoption.contains(context.now) {
+            proposeAdoption(until: adoption.upperBound)
+        } else if owesPrimaryRole, context.isUsable, let view = context.view {
+            propose(Proposal(takeoverOf: view))
         }
     }
 
@@ -448,7 +443,6 @@ struct Coordinator: Sendable {
         case .pageRequest(let digests): sendPages(digests, to: process)
         case .planning where epoch == context.log.promised && epoch.proposer == process.tag:
             election.extendWait(now: now)
-            quorum.recordQuorum(now: now)
         case .install(let install): receive(install, of: epoch, from: process)
         case .installed, .propose, .reply: drive { $0.receive(inbound, &$1) }
         case .join(let join): receive(join, from: process)
@@ -500,16 +494,13 @@ struct Coordinator: Sendable {
             guard let view = context.view, context.log.isActive, !election.isRunning,
                 departure == nil, election.acceptsHandover(of: view, context)
             else { return }
-            return propose(Proposal(handoverOf: view, by: process, context))
+            return propose(Proposal(handoverOf: view, by: process))
         case .probe, .probeRequest:
             return monitor.receive(inbound, hasQuorum: pipeline.leader?.hasQuorum, &context)
         case .probeAnswer(let answer):
             if answer.target == process.tag { pipeline.recordResponse(of: process, &context) }
             guard monitor.receive(answer: answer, inbound, &context) else { return }
             relays.consider(process, for: answer.target, isElecting: election.isRunning, &context)
-        case .heartbeat(let beat) where isFromLeader && beat.hasQuorum && !joiner.hasContacts:
-            quorum.recordQuorum(now: context.now)
-        case .heartbeat(let beat) where isFromLeader: quorum.recordLeaderPromise(beat.promised)
         case .heartbeatAnswer(let answer) where context.isLeading: election.observe(answer.promised)
         default: break
         }
@@ -560,8 +551,8 @@ struct Coordinator: Sendable {
             return election.sendInstalled(to: leader, &context)
         }
         // A learner that has followed the log past this view has left it behind. Only a newcomer
-        // to a room with several branches may start again on another one.
-        let mayGoBack: Bool = context.role == .joining && !context.log.policy.isMajority
+        // may start again on another branch.
+        let mayGoBack: Bool = context.role == .joining
         guard mayGoBack || context.log.epoch < epoch else { return }
         election.extendWait(now: context.now)
         guard joiner.target != epoch else { return }
@@ -580,7 +571,6 @@ struct Coordinator: Sendable {
         // A suspended process has no leader, and a later view of its history has removed it.
         let isSuccessor: Bool =
             isLeader && context.role == .suspended && inbound.epoch > context.log.epoch
-            && !inbound.has(MessageHeader.forced)
         if isSuccessor || isListed && inbound.sender.tag == context.log.epoch.proposer {
             end(with: .left(.kicked))
         } else if isLeader, !isListed, context.isLeading {
@@ -598,21 +588,12 @@ struct Coordinator: Sendable {
         if joiner.recovery != nil, process.tag == promised.proposer, beacon.epoch >= promised {
             election.endWait(now: context.now)
         }
-        let isForced: Bool = context.view?.forced == true
-        if context.log.needsMajority, context.role == .suspended || beacon.isPrimary {
-            // A forced view and one that a quorum has formed are two branches, and have to merge.
-            if beacon.isPrimary ? isForced : context.view != nil {
-                if context.role == .suspended { return quorum.hurry(context) }
-            } else if !beacon.isPrimary || beacon.epoch > context.log.epoch {
-                return rejoin(via: process)
-            }
-        }
+
         guard let view = context.view, context.log.isMember else { return }
         if view.rank(of: process.tag) != nil {
             let isDropped: Bool = process == view.leader && beacon.epoch > max(view.epoch, promised)
-            if isDropped, !context.log.needsMajority { campaign(with: []) }
-        } else if !context.log.needsMajority || !beacon.isPrimary || isForced,
-            merges.mayStart(mergeStatus, now: context.now), context.peers.isReachable(process)
+            if isDropped { campaign(with: []) }
+        } else if merges.mayStart(mergeStatus, now: context.now), context.peers.isReachable(process)
         {
             merges.start(with: process, mergeStatus, &context)
         }
@@ -656,8 +637,6 @@ struct Coordinator: Sendable {
             case .stopInstalling:
                 if joiner.target != nil || !joiner.mayJoin(context) { joiner.stopCatchUp() }
             case .abandoned: if merges.verdict == .won { merges.fail(&context) }
-            case .foundTooFew(let end): joiner.didFindTooFew(now: context.now, pauseUntil: end)
-            case .rejoin(let process): rejoin(via: process)
             case .lead(let install, let proposal):
                 guard let view = install.view else { break }
                 adopt(view)
@@ -671,10 +650,7 @@ struct Coordinator: Sendable {
     private mutating func perform(_ actions: [CatchUp.Action]) {
         for action in actions {
             switch action {
-            case .cancel, .redirect, .restored: break
-            case .diverge(let isFork):
-                if isFork { quorum.recordFork() }
-                quorum.hurry(context)
+            case .cancel, .redirect, .restored, .diverge: break
             case .learned(let epoch): election.withdraw(below: epoch)
             case .otherRoom: if context.role == .joining { end(with: .refused(.otherRoom)) }
             case .refused(let refusal):
@@ -686,7 +662,6 @@ struct Coordinator: Sendable {
             case .switchBranch(let log, let base, let install, let leader):
                 let fork: UInt64 = context.log.chain.fork(from: log)
                 context.discard(after: fork, for: .init(install: install, state: base, log: log))
-                if let base, install.merge != nil { pendingBranch.keep(leavingFor: base, &context) }
                 context.log.switchBranch(to: log, base: base, showsOld: context.role != .joining)
                 follow(install, of: leader)
             case .switchState(let replica, let install, let leader):
@@ -707,14 +682,13 @@ struct Coordinator: Sendable {
 
     // MARK: Changing views
 
-    private mutating func campaign(with others: [Member], force: Proposal.Force = .none) {
+    private mutating func campaign(with others: [Member]) {
         guard !election.isRunning, departure == nil, context.role != .left else { return }
         let members: [Member] =
             others + (others.contains { $0.process == context.me } ? [] : [context.newMember])
         merges.cancel()
         context.statistics.attempts += 1
-        let force: Proposal.Force = quorum.isForked ? .fork : force
-        let proposal: Proposal = Proposal(.suspicion, members: members, force: force, context)
+        let proposal: Proposal = Proposal(.suspicion, members: members)
         perform(election.campaign(proposal, prefersQuorum: joiner.prefersQuorum(context), &context))
     }
 
@@ -748,43 +722,17 @@ struct Coordinator: Sendable {
         context.statistics.views += 1
         pipeline.didInstallView(&context)
         election.didInstallView()
-        quorum.didInstallView(isMember: isMember, now: context.now)
+        if isMember, view.primary { adoption = nil }
         joiner.didInstall(isMember: isMember)
         membership.didInstall(view, context)
         merges.cancel()
         auditor.didInstallView(now: context.now)
         monitor.didInstall(view, after: old, &context)
         context.emit(.viewInstalled(view))
-        if !isMember, context.log.policy.isMajority, departure == nil,
-            !view.departed.contains(context.me)
-        {
-            // The view needed only this process's vote. Having voted, even a joiner must keep its log.
-            if let leader = view.leader { rejoin(via: leader) }
-            suspend()
-        } else if isMember || context.role == .leader {
+        if isMember || context.role == .leader {
             context.become(.member)
         }
         drive { $0.retryRequests(&$1) }
-    }
-
-    /// Asks to be admitted to a later primary view that goes on without this process.
-    private mutating func rejoin(via process: ProcessID) {
-        guard departure == nil, context.role != .left, process.tag != context.me.tag else { return }
-        context.peers.leaderHasQuorum = false
-        quorum.forgetQuorum()
-        guard context.role != .suspended || !joiner.knows(process) else { return }
-        pipeline.resign(&context)
-        membership.resign()
-        election.cancel()
-        merges.cancel()
-        if context.role != .joining { suspend() }
-        joiner.add(process, now: context.now)
-    }
-
-    private mutating func suspend() {
-        guard context.become(.suspended) else { return }
-        quorum.didSuspend(context)
-        pipeline.refuseReads(&context)
     }
 
     private mutating func end(with event: ConsensusEvent) { drive { $0.end(with: event, &$1) } }
@@ -794,7 +742,6 @@ struct Coordinator: Sendable {
         (membership, departure) = (MembershipManager(), nil)
         election.cancel()
         merges.cancel()
-        joiner.stopCatchUp()
-        joiner.stopJoining()
+        joiner.stop()
     }
 }

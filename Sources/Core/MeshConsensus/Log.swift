@@ -8,8 +8,7 @@ enum EntryBody: Hashable, Sendable {
     case command(Command)
     /// What became of a branch that the view before it took in; stands right behind its view entry.
     case merge(MergeRecord)
-    /// In a primary view, the leader's word that the oldest unconfirmed command takes effect here;
-    /// nothing otherwise.
+    /// Only in the logs of earlier versions; see ``Unconfirmed``.
     case noop
     /// A page for the next merge entry; its bytes follow the entry's position.
     case page
@@ -30,8 +29,6 @@ struct Entry: Hashable, Sendable {
     var hash: Digest = .zero
     /// Whether this process has verified the command's signature.
     var isVerified = false
-    /// The command that took effect here, if a `noop` confirmed one; set when it is applied.
-    var confirmed: Command?
     private var decodedPage: (any Page)?
 
     init(position: Position, body: EntryBody) {
@@ -224,11 +221,6 @@ struct Log: Sendable {
     mutating func markVerified(_ index: UInt64) {
         guard index > base.index, index <= head else { return }
         entries[Int(index - base.index) - 1].isVerified = true
-    }
-
-    mutating func markConfirming(_ index: UInt64, _ command: Command) {
-        guard index > base.index, index <= head else { return }
-        entries[Int(index - base.index) - 1].confirmed = command
     }
 
     /// Whether the chain fits: the next index, and an epoch that does not fall.

@@ -11,7 +11,7 @@ extension Message {
             writer.put(repeat each fields)
         }
         switch self {
-        case .beacon(let beacon): put(0x01, beacon.epoch, beacon.isPrimary)
+        case .beacon(let beacon): put(0x01, beacon.epoch)
         case .heartbeat(let beat): put(0x02, beat)
         case .heartbeatAnswer(let beat): put(0x03, beat)
         case .append(let batch): put(0x04, batch)
@@ -72,7 +72,7 @@ extension ByteReader {
         _ code: UInt8
     ) throws(WireError) -> Message {
         switch code {
-        case 0x01: return try .beacon(.init(epoch: take(), isPrimary: take()))
+        case 0x01: return try .beacon(.init(epoch: take()))
         case 0x02: return try .heartbeat(take())
         case 0x03: return try .heartbeatAnswer(take())
         case 0x04: return try .append(take())
@@ -241,12 +241,12 @@ extension Message.Would: WireValue {
 
 extension Message.Promise: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.put(lastView, head, headHash, ability, isForced, required)
+        writer.put(lastView, head, headHash, ability, primary, required)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (lastView, head, headHash) = try (reader.take(), reader.take(), reader.take())
-        (ability, isForced) = try (reader.take(), reader.take())
+        (ability, primary) = try (reader.take(), reader.take())
         required = try reader.take(atMost: ConsensusLimits.requiredConfigurations)
     }
 }
@@ -269,21 +269,21 @@ extension Message.Head: WireValue {
 }
 
 extension Message.Join: WireValue {
-    func encode(into writer: inout ByteWriter) { writer.put(ability, policy, heads) }
+    func encode(into writer: inout ByteWriter) { writer.put(ability, heads) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (ability, policy) = try (reader.take(), reader.take())
+        ability = try reader.take()
         heads = try reader.take(atMost: ConsensusLimits.heads)
     }
 }
 
 extension Message.Manifest: WireValue {
     func encode(into writer: inout ByteWriter) {
-        writer.put(genesis, policy, position, hash, byteCount, chunkBytes, digest)
+        writer.put(genesis, genesisPolicy, position, hash, byteCount, chunkBytes, digest)
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (genesis, policy, position) = try (reader.take(), reader.take(), reader.take())
+        (genesis, genesisPolicy, position) = try (reader.take(), reader.take(), reader.take())
         (hash, byteCount) = try (reader.take(), reader.take())
         (chunkBytes, digest) = try (reader.take(), reader.take())
     }

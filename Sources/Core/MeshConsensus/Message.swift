@@ -20,14 +20,12 @@ struct MessageHeader: Hashable, Sendable {
     static let forwarded: UInt16 = 1
     /// An APPEND omits the payloads of the receiver's own commands.
     static let elided: UInt16 = 2
-    /// The sender's view is forced, so its log may lack entries that a majority has committed.
-    static let forced: UInt16 = 4
     /// The sender's disk may have lost something that it had promised or acknowledged.
     static let stale: UInt16 = 8
     /// A blob follows the header, with fields of a later version that a receiver may skip.
     static let extended: UInt16 = 16
     /// All flags that this version defines.
-    static let known: UInt16 = 0xff00 | forwarded | elided | forced | stale | extended
+    static let known: UInt16 = 0xff00 | forwarded | elided | stale | extended
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
 
@@ -87,7 +85,6 @@ extension Message {
     /// "My view exists": what separated components find each other by.
     struct Beacon: Hashable, Sendable {
         var epoch: Epoch
-        var isPrimary: Bool
     }
 
     /// A sign of life of the leader, and its answer.
@@ -124,7 +121,6 @@ extension Message {
             case badSignature = 1
             case notMember = 2
             case busy = 3
-            case notPrimary = 4
             case expired = 5
             case noStore = 6
         }
@@ -160,8 +156,7 @@ extension Message {
         var head: Position
         var headHash: Digest
         var ability: UInt8
-        /// Whether ``lastView`` goes on without the weight: a branch of its own, never a source.
-        var isForced: Bool
+        var primary: PrimaryMark
         var required: [PrimaryConfiguration]
     }
 
@@ -194,7 +189,6 @@ extension Message {
     /// "Let me in", or "bring me up to date": where my log stands, best first.
     struct Join: Hashable, Sendable {
         var ability: UInt8
-        var policy: UInt8
         var heads: [Head]
     }
 
@@ -219,7 +213,7 @@ extension Message {
     /// What a snapshot is.
     struct Manifest: Hashable, Sendable {
         var genesis: Digest
-        var policy: PartitionPolicy
+        var genesisPolicy: PartitionPolicy
         var position: Position
         var hash: Digest
         var byteCount: UInt32

@@ -9,8 +9,8 @@ struct Origins: Hashable, Sendable {
         var sequence: UInt64
         var position: Position
         var result: [UInt8]
-        /// It had no effect and never will: its branch lost before a primary leader confirmed it.
-        var isRefused = false
+        /// Whether the result holds only on the chain of primary views.
+        var requiresPrimary: Bool = false
     }
 
     /// What is known of one origin.
@@ -31,8 +31,6 @@ struct Origins: Hashable, Sendable {
     enum Answer: Hashable, Sendable {
         case unknown
         case done(Outcome)
-        /// It required the primary and its branch lost; it has no effect.
-        case refused
         case expired
     }
 
@@ -126,7 +124,7 @@ extension Origins.Record: WireValue {
     /// What is known of a command of this origin.
     func answer(_ sequence: UInt64) -> Origins.Answer {
         if let outcome = outcomes.last(where: { $0.sequence == sequence }) {
-            return outcome.isRefused ? .refused : .done(outcome)
+            return .done(outcome)
         }
         return sequence <= acknowledgedUpTo ? .expired : .unknown
     }
@@ -143,10 +141,14 @@ extension Origins.Record: WireValue {
 }
 
 extension Origins.Outcome: WireValue {
-    func encode(into writer: inout ByteWriter) { writer.put(sequence, position, isRefused, result) }
+    func encode(into writer: inout ByteWriter) {
+        writer.put(sequence, position, UInt8(requiresPrimary ? 2 : 0), result)
+    }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (sequence, position, isRefused) = try (reader.take(), reader.take(), reader.take())
+        (sequence, position) = try (reader.take(), reader.take())
+        // Earlier versions used the lowest bit, for processes that have ended since.
+        requiresPrimary = try reader.takeFlags(3) & 2 != 0
         result = try reader.readBlob(limit: ConsensusLimits.resultBytes)
     }
 }

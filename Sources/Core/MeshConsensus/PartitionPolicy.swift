@@ -1,35 +1,23 @@
 package import MeshWire
 
-/// Which quorum rule a room follows; stands in the genesis, so it never changes.
+/// Whether a room's writes and reads require the primary side, unless their callers say otherwise.
 ///
-/// Pure: what a rule says depends on its arguments alone (`30-consensus.md` §3).
+/// Consensus works alike under both policies; see ``Command/requiresPrimary``.
 package enum PartitionPolicy: Hashable, Sendable {
-    /// Every component goes on; branches merge when they meet.
+    /// Every side takes them, and the sides merge when they meet.
     case available
-    /// Only the component with more than half of the weight goes on; there is one history.
-    ///
-    /// With `survivor`, a component without it goes on after so long a time all the same, in views
-    /// that are `forced`: from then on only what `.available` promises holds.
+    /// Only the primary side takes them, or any that has not been primary for the time `survivor`.
     case majority(survivor: Duration?)
 
-    /// Only the component with more than half of the weight goes on.
     package static let majority = Self.majority(survivor: nil)
 
-    /// Whether a component must outweigh the required configurations before it does anything.
     package var isMajority: Bool {
         if case .majority = self { true } else { false }
     }
 
     /// The time after which a component without the weight goes on; `nil`: it never does.
-    var survivorTimeout: Duration? {
+    package var survivorTimeout: Duration? {
         if case .majority(let survivor) = self { survivor } else { nil }
-    }
-
-    /// Whether a process that promised `promised` may promise `epoch`.
-    ///
-    /// One promise for each counter with `.majority`; with `.available` of two the higher tag wins.
-    func mayPromise(_ epoch: Epoch, promised: Epoch) -> Bool {
-        isMajority ? epoch.counter > promised.counter : epoch > promised
     }
 
     /// The policy as bytes: 0; or 1 and the milliseconds u32 of the time-out, zero without one.
@@ -54,16 +42,6 @@ package enum PartitionPolicy: Hashable, Sendable {
                 survivor: milliseconds == 0 ? nil : .milliseconds(Int64(milliseconds))
             )
         default: throw .unknownType(code, at: reader.offset)
-        }
-    }
-
-    /// What JOIN says of the policy that the joiner demands: 0, 1, 2 with a time-out, 255 for any.
-    static func demand(_ policy: Self?) -> UInt8 {
-        switch policy {
-        case nil: 255
-        case .available: 0
-        case .majority(nil): 1
-        case .majority: 2
         }
     }
 }

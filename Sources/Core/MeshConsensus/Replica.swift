@@ -6,7 +6,7 @@ import MeshWire
 struct Replica: Sendable {
     var machine: any StateMachine
     var origins = Origins()
-    /// Commands that require the primary and wait for a primary leader's word, in log order.
+    /// Empty, except while a log of an earlier version is replayed.
     var unconfirmed: [Unconfirmed] = []
     var view: View?
     /// The views of the history, oldest first; those of branches that were taken in among them.
@@ -18,8 +18,7 @@ struct Replica: Sendable {
     var absences: Absences = Absences()
     var applied: Position
     var appliedHash: Digest
-    /// The last entry of the newest committed primary view.
-    var primaryEnd: Position = .zero
+    var primary: PrimaryMark = PrimaryMark()
 
     init(machine: any StateMachine, genesis: Digest) {
         self.machine = machine
@@ -49,10 +48,10 @@ struct Replica: Sendable {
         defer {
             applied = entry.position
             appliedHash = entry.hash
-            if view?.primary == true, view?.forced != true { primaryEnd = entry.position }
+            if let view { primary.advance(to: entry.position, in: view) }
         }
         switch entry.body {
-        case .noop: return confirm(at: entry.position)
+        case .noop: return confirmFormer(at: entry.position)
         case .page:
             if let page = entry.page(of: machine) { machine.stage(page, at: entry.position) }
             return .none
@@ -64,7 +63,7 @@ struct Replica: Sendable {
             return .view(view)
         case .command(let command):
             // A command that is known, or whose origin left, changes nothing.
-            guard !knows(command.origin, command.sequence),
+            guard answer(to: CommandKey(command)) == .unknown,
                 let member = view?.member(origin: command.origin), !isBuried(member.process.tag)
             else { return .none }
             guard entry.isVerified || verify(command) else {
@@ -74,10 +73,7 @@ struct Replica: Sendable {
                 )
                 return .badSignature(command)
             }
-            guard !command.requiresPrimary else {
-                let isKept = keepUnconfirmed(command, tag: member.process.tag, at: entry.position)
-                return isKept ? .unconfirmed(command) : .none
-            }
+            if deferFormer(command, tag: member.process.tag, at: entry.position) { return .none }
             return .command(command, perform(command, at: entry.position))
         }
     }
@@ -85,10 +81,13 @@ struct Replica: Sendable {
     /// The effect of a genuine command; answers with its result.
     mutating func perform(_ command: Command, at position: Position) -> [UInt8] {
         let result = Array(machine.apply(command, at: position).prefix(ConsensusLimits.resultBytes))
-        origins.note(
-            .init(sequence: command.sequence, position: position, result: result),
-            of: command
+        var outcome: Origins.Outcome = .init(
+            sequence: command.sequence,
+            position: position,
+            result: result
         )
+        outcome.requiresPrimary = command.requiresPrimary && view?.rules ?? .initial >= .finalWrites
+        origins.note(outcome, of: command)
         return result
     }
 
@@ -97,20 +96,18 @@ struct Replica: Sendable {
         case view(View)
         case merge(MergeRecord)
         case command(Command, [UInt8])
-        /// The command waits until a primary leader confirms it.
-        case unconfirmed(Command)
         case badSignature(Command)
     }
 
     private mutating func install(_ next: View, _ entry: Entry, _ limits: RetentionLimits) {
         bury(next.departed.map(\.tag), limits)
         for process in next.departed { origins.remove(Origin(process)) }
-        unconfirmed = unconfirmed.filter { !isBuried($0.tag) }
         let old = view
         let lost = (old?.members ?? []).map(\.process).filter {
             !next.contains($0) && !estranged.contains($0)
         }
         view = next
+        dropFormer(known: origins)
         estranged = (estranged + lost).filter { !next.departed.contains($0) }
         settleEstranged(limits)
         if let old, let place = lineage.lastIndex(where: { $0.epoch == old.epoch }) {
@@ -167,7 +164,7 @@ struct Replica: Sendable {
         settleEstranged(limits)
         let known = origins
         for theirs in record.origins { origins.merge(theirs) }
-        settleUnconfirmed(record, known: known, at: position)
+        dropFormer(known: known)
         if let view { origins.trimAbsent(view, to: limits.absentOrigins) }
         machine.merge(record.patch, buried: record.buried, at: position)
     }
@@ -177,11 +174,15 @@ struct Replica: Sendable {
 ///
 /// version u8 (1) · genesis 32 · applied 24 · hash 32 · primaryEnd 24 · view · lineage · tombstones ·
 /// estranged · origins · unconfirmed · machine as a blob of u32 length · absences, if any.
-/// In version 2, a blob of extensions follows the first byte.
+/// In version 2, a blob of extensions follows the first byte. In version 3, the two positions of an adoption
+/// follow `primaryEnd`.
 extension Replica {
     func snapshot(genesis: Digest) -> [UInt8] {
         var writer = ByteWriter(capacity: 4096)
-        writer.put(UInt8(1), genesis, applied, appliedHash, primaryEnd, view, lineage)
+        let isAdopted: Bool = primary.adoption != .zero
+        writer.put(UInt8(isAdopted ? 3 : 1), genesis, applied, appliedHash, primary.elected)
+        if isAdopted { writer.put(primary.adoption, primary.adopted) }
+        writer.put(view, lineage)
         writer.put(tombstones, estranged, origins.records, unconfirmed)
         let state = machine.snapshot()
         writer.write(UInt32(state.count))
@@ -199,13 +200,15 @@ extension Replica {
     ) throws(WireError) {
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
-        guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
+        guard (1...3).contains(version) else { throw .unknownType(version, at: 0) }
         if version == 2 { try reader.skipExtensions() }
         let named: Digest = try reader.read()
         guard named == genesis else { throw .invalid(at: 1) }
         self.init(machine: machine, genesis: genesis)
         (applied, appliedHash) = try (reader.take(), reader.take())
-        (primaryEnd, view) = try (reader.take(), reader.take())
+        primary = try version == 3 ? reader.take() : PrimaryMark(elected: reader.take())
+        guard version != 3 || primary.adoption != .zero else { throw .invalid(at: reader.offset) }
+        view = try reader.take()
         lineage = try reader.take(atMost: ConsensusLimits.lineage)
         tombstones = try reader.take(atMost: ConsensusLimits.tombstones, where: <)
         estranged = try reader.take(atMost: ConsensusLimits.estranged)

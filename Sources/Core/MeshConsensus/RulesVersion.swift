@@ -9,7 +9,9 @@ package struct RulesVersion: Hashable, Comparable, Sendable {
     /// The version at the start of every log, and that of a view which names none.
     package static let initial: RulesVersion = RulesVersion(number: 0)
     /// Raise this for any change to the effect of an entry.
-    package static let current: RulesVersion = RulesVersion(number: 2)
+    package static let current: RulesVersion = finalWrites
+    /// The first version in which a command that requires the primary side takes effect at its own entry.
+    package static let finalWrites: RulesVersion = RulesVersion(number: 3)
 
     package let number: UInt8
 

@@ -79,6 +79,12 @@ package struct LosingBranch: Sendable {
     package var epoch: Epoch = .zero
     /// The members of the winning view; a view that is out of date shares some with the other one.
     package var winners: [ProcessID] = []
+    /// Whether both branches have been primary, so that the loser's final commands merge like any others.
+    ///
+    /// Otherwise the winner has every final command that was answered, and must take over no other.
+    package var hasRivalPrimary: Bool = false
+    /// The final commands that only the loser has applied and nobody was told of, as far as its log had them.
+    package var abandoned: [Command] = []
 
     /// A command that both branches have run.
     package struct RepeatedCommand: Sendable {

@@ -7,14 +7,11 @@ package import MeshWire
 /// What the application asks of an engine.
 package enum Command: Sendable {
     /// Make a room with this node as its first member. Answered by `joined` or `joinFailed`.
-    ///
-    /// The room follows `policy` for ever.
-    indirect case createRoom(RequestID, name: String, policy: PartitionPolicy = .available)
+    indirect case createRoom(RequestID, name: String, policy: PartitionPolicy = .majority)
     /// Go back to a room this node was a member of. Answered by `joined` or `joinFailed`.
     ///
     /// Members that are near are found and joined; with none in reach the node starts alone, and the
-    /// rooms of all who did meet as one when they find each other. In a room that follows the
-    /// majority it takes no writes until enough of the others are in reach, or ``adoptPrimary``.
+    /// rooms of all who did meet as one when they find each other.
     /// A durable node goes on from `state`, with the vote of the process that stored it.
     indirect case resumeRoom(
         RequestID,
@@ -57,10 +54,18 @@ package enum Command: Sendable {
     case leaveRoom(RequestID, isFinal: Bool = false)
     /// A person says that the component in reach is the room's primary one from now on.
     case adoptPrimary
+    /// The machine is about to sleep, or has woken.
+    case setSleeping(Bool)
     /// Keep the shared clock synchronized until the room is left. Reported by `clock`.
     case synchronizeClock
     /// Change the room's replicated state. Answered by `completed`.
-    indirect case submit(RequestID, RoomCommand, session: SessionID, level: WriteLevel)
+    indirect case submit(
+        RequestID,
+        RoomCommand,
+        session: SessionID,
+        level: WriteLevel,
+        terms: WriteTerms = WriteTerms()
+    )
     /// Show this to the others, in this room and those to come. Answered by `completed`.
     ///
     /// The engine signs it, and adds the person that it was told at its start.
@@ -103,8 +108,10 @@ package struct RoomRecord: Sendable {
     package var name: String
     /// Where members were last seen, at most 64.
     package var addresses: [SocketAddress]
-    /// The rule that the room follows; `nil` until the room has told.
+    /// The policy that was chosen for the room; `nil` if none was, or the room has not told yet.
     package var policy: PartitionPolicy?
+    /// See ``ConsensusConfiguration/genesisPolicy``.
+    package var genesisPolicy: PartitionPolicy = .available
     /// `nil` in a record of format version 1.
     package var roster: Roster?
     /// Whether the membership ends with the process, so that the record must not reach a disk.

@@ -23,9 +23,9 @@ struct DeferredCommands {
         var limit: Duration = .seconds(10)
         switch command {
         case .leaveRoom: break
-        case .submit(_, .leave, let id, _), .submit(_, .endSession, let id, _): session = id
+        case .submit(_, .leave, let id, _, _), .submit(_, .endSession, let id, _, _): session = id
         // An activation has five seconds in total.
-        case .submit(_, .startSession(let blueprint), _, _):
+        case .submit(_, .startSession(let blueprint), _, _, _):
             (session, limit) = (blueprint.expected, .seconds(3))
         default: return false
         }

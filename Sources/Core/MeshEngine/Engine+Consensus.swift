@@ -13,6 +13,9 @@ extension Engine {
             if lifecycle.isEntering, write.snapshots != nil { storeRecord() }
             events.append(.store(write))
         }
+        if !output.events.isEmpty {
+            reviewStanding(reportsView: !output.events.contains(where: \.changesView), now: now)
+        }
         for event in output.events { receive(event, now: now) }
         guard !output.events.isEmpty else { return }
         needsMaintenance = true
@@ -63,11 +66,23 @@ extension Engine {
         }
     }
 
+    /// Reacts to a new policy, and to the start or end of the wait for the primary side.
+    mutating func reviewStanding(reportsView: Bool, now: Instant) {
+        guard let runtime else { return }
+        let stored: PartitionPolicy? = runtime.standing.chosen
+        guard runtime.updateStanding(now: now) else { return }
+        messaging.awaitsPrimary = runtime.standing.awaitsPrimary
+        if lifecycle.isMember, runtime.standing.chosen != stored { storeRecord() }
+
+        if reportsView, let summary = runtime.summary { events.append(.view(summary)) }
+    }
+
     /// Reacts to a new view, a new leader, or a new role of this node.
     private mutating func viewChanged(now: Instant) {
         guard let runtime, let view, let summary = runtime.summary else { return }
         discovery.setView(view.epoch)
         messaging.isPrimary = view.primary
+        messaging.awaitsPrimary = runtime.standing.awaitsPrimary
         events.append(.view(summary))
         reviewPlayback(now: now)
         runtime.follow(roster, now: now)
@@ -157,5 +172,14 @@ extension DiscardedWrite {
         session = entry.command.session
         // A command that cannot be read is named by its place alone.
         command = try? RoomCommand(type: entry.command.type, payload: entry.command.payload)
+    }
+}
+
+extension ConsensusEvent {
+    fileprivate var changesView: Bool {
+        switch self {
+        case .viewInstalled, .viewUsable, .roleChanged: true
+        default: false
+        }
     }
 }

@@ -59,8 +59,16 @@ extension Engine {
         case .synchronizeClock:
             playback.isClockRequested = true
             reviewPlayback(now: now)
-        case .submit(let request, let command, let session, let level):
-            submit(command, session: session, level: level, request: request, now: now)
+        case .setSleeping(let isSleeping): runtime?.consensus.setSleeping(isSleeping, now: now)
+        case .submit(let request, let command, let session, let level, let terms):
+            submit(
+                command,
+                session: session,
+                level: level,
+                terms: terms,
+                request: request,
+                now: now
+            )
         case .setProfile(let request, let profile):
             configuration.profile = profile
             guard lifecycle.isMember else {
@@ -126,6 +134,7 @@ extension Engine {
         _ command: RoomCommand,
         session: SessionID,
         level: WriteLevel,
+        terms: WriteTerms,
         request: RequestID,
         now: Instant
     ) {
@@ -145,6 +154,7 @@ extension Engine {
             command,
             session: session,
             level: level,
+            terms: terms,
             for: request,
             now: now
         ) {
@@ -161,13 +171,20 @@ extension Engine {
         default: break
         }
         if let answer = runtime?.perform(command, now: now) { events.append(answer) }
-        if case .write(let request, let write) = command {
+        if case .write(let request, let write, let terms) = command {
             let put: RoomCommand = .putEphemeral(
                 key: write.key,
                 expected: write.expected,
                 value: write.value
             )
-            submit(put, session: write.session, level: .majority, request: request, now: now)
+            submit(
+                put,
+                session: write.session,
+                level: .majority,
+                terms: terms,
+                request: request,
+                now: now
+            )
         }
         reviewLeases(now: now)
     }

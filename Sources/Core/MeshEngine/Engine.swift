@@ -284,6 +284,10 @@ package struct Engine: ~Copyable {
         }
         if let runtime {
             runtime.expireAbsences(now: now)
+            runtime.revive(with: roster, now: now)
+            if runtime.standing.deadline ?? .distantFuture <= now {
+                reviewStanding(reportsView: true, now: now)
+            }
             if runtime.isLeaseReviewDue(now: now) { reviewLeases(now: now) }
         }
         advancePlayback(to: now)

@@ -96,8 +96,17 @@ extension Engine {
         runtime.map { body($0.consensus) }
     }
 
-    /// The rule that the room follows, once it is known.
-    package var policy: PartitionPolicy? { runtime?.consensus.policy }
+    /// The room's policy, as far as this node knows it.
+    package var policy: PartitionPolicy? { runtime?.standing.policy }
+
+    /// Whether writes and reads require the primary side unless their callers say otherwise.
+    package var writesAreFinal: Bool { runtime?.standing.writesAreFinal ?? true }
+
+    /// What the room's fences have as their ``Fence/room``.
+    package var fenceRoom: UInt64? { runtime?.fenceRoom }
+
+    /// Whether the machine is about to sleep, and the others could not yet go on without it.
+    package var owesPrimaryRole: Bool { runtime?.consensus.owesPrimaryRole == true }
 
     /// Whether the room's state is still the stored one, whose processes may all have ended.
     package var isRecovering: Bool { runtime?.consensus.isRecovering == true }

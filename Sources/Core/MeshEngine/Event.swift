@@ -114,10 +114,13 @@ package struct ViewSummary: Hashable, Sendable {
     package var leader: ProcessID?
     /// Whether this component is the room's primary one.
     package var isPrimary: Bool
-    /// Whether the view takes writes.
+    /// Whether the view has formed, and takes commands.
     package var isUsable: Bool
-    /// Why it takes none, in a room that follows the majority.
+    /// Why writes wait for the primary side, or why the node has no view yet after a restart.
     package var suspension: Suspension?
+
+    /// Whether the process has restarted, and this is still its predecessor's view.
+    package var isRecovering: Bool { leader == nil }
 
     /// Too few members are in reach.
     package struct Suspension: Hashable, Sendable {

@@ -119,7 +119,9 @@ final class Arbitration {
     }
 
     func answer(_ move: MoveID, _ result: Result<LogRecord, ProtocolFailure>) {
-        guard move.participant == port.local, outgoing.first?.request == move.number else { return }
+        guard move.participant == port.local, outgoing.first?.request == move.number,
+            !port.context.awaitsPrimary
+        else { return }
         port.emit(.moveAnswered(outgoing.removeFirst().request, result))
     }
 
@@ -168,6 +170,8 @@ final class Arbitration {
         while let (request, payload) = outgoing.first {
             let move = MoveID(participant: port.local, number: request)
             if state.isDecided(move) {
+                // The decision may have been in flight at the split, and is then made again.
+                guard !port.context.awaitsPrimary else { return }
                 // A snapshot of the room skipped the event that carried the answer.
                 let record: LogRecord? = state.log.entries.last { $0.draft.answers == move }
                 if let record { answer(move, .success(record)) } else { refuse(move, note: "") }
@@ -175,7 +179,7 @@ final class Arbitration {
             }
             unansweredAt = state.log.head
             if state.leadMode == .none || state.log.machine != nil {
-                answer(move, .failure(.noArbiter))
+                port.emit(.moveAnswered(outgoing.removeFirst().request, .failure(.noArbiter)))
                 continue
             }
             guard let arbiter = state.arbiter,

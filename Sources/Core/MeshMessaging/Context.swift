@@ -14,6 +14,8 @@ final class Context {
     var lastChange: Position = .zero
     /// Whether the local view is primary.
     var isPrimary: Bool = false
+    /// Whether the state may show final writes that the primary side has not confirmed.
+    var awaitsPrimary: Bool = false
     /// When the first message stops waiting for the room's state; `nil` if none waits.
     var stateDeadline: Instant?
     /// When idle transport channels must be closed; `nil` while no connection is short of them.

@@ -97,6 +97,12 @@ package final class Messaging {
         set { context.isPrimary = newValue }
     }
 
+    /// Whether the state may show final writes that the primary side has not confirmed.
+    package var awaitsPrimary: Bool {
+        get { context.awaitsPrimary }
+        set { context.awaitsPrimary = newValue }
+    }
+
     /// Runs timers, sends what is ready, and returns the commands to submit.
     package func poll(endpoint: inout Endpoint, now: Instant) -> [Submission]? {
         context.now = now

@@ -83,6 +83,8 @@ package enum CommandRefusal: Error, Hashable, Sendable {
     case moveDecided
     /// It spoke of an item that is not on any more, or of a place that the item has left.
     case stale
+    /// It was made under a lock whose grant has ended.
+    case fenced
 }
 
 /// A table of the room that can be full.
@@ -206,6 +208,7 @@ extension CommandRefusal {
         case .noSuchAttachment: code(23)
         case .moveDecided: code(24)
         case .stale: code(25)
+        case .fenced: code(26)
         }
     }
 
@@ -242,6 +245,7 @@ extension CommandRefusal {
         case 23: self = .noSuchAttachment
         case 24: self = .moveDecided
         case 25: self = .stale
+        case 26: self = .fenced
         case let code: throw .unknownType(code, at: start)
         }
     }

@@ -1,6 +1,6 @@
 // How the log entries and states that earlier versions have stored are read. No live room follows these
-// rules: its first view names the current ones. Version 0 is that of Huddle 1.0 and before, and version 1
-// that of Huddle 1.1.
+// rules: its first view names the current ones. Version 0 is that of Huddle 1.0 and before, version 1
+// that of Huddle 1.1, and version 2 that of storage format 12.
 
 package import MeshConsensus
 import MeshWire
@@ -15,6 +15,9 @@ extension RulesVersion {
     var keepsLogs: Bool { self > .initial }
     /// Whether absent participants and temporary members can be dropped by others than the leader's expiry.
     var dropsAbsentEarly: Bool { self > .initial }
+
+    /// Whether a session has a ``WriteHistory``, and its values outlast writers that have no disk.
+    var tracksWrites: Bool { self >= .finalWrites }
 
     private static let initialLimits: StateLimits = StateLimits(
         keys: 1024,
@@ -50,7 +53,11 @@ extension RoomState {
             if !rules.pagesValues {
                 sessions[index].values = ValueTable(sessions[index].values.entries, paging)
             }
-            if next == .current { widenStandingSession(at: index) }
+            if rules.number < 2, next.number >= 2 { widenStandingSession(at: index) }
+            // Any earlier write may be one that another side lacks.
+            if next.tracksWrites, !rules.tracksWrites, let position {
+                sessions[index].writes.record(isFinal: false, at: position)
+            }
             events.append(.sessionChanged(sessions[index].id))
         }
         rules = next

@@ -34,6 +34,12 @@ package struct LockTable: Hashable, Sendable {
     package private(set) var requests: [LockRequest] = []
     private var lastToken: UInt64 = 0
 
+    /// Returns whether the grant that a fence names still stands.
+    func upholds(_ fence: Fence) -> Bool {
+        fence.token != 0
+            && requests.contains { $0.token == fence.token && $0.process.tag == fence.holder }
+    }
+
     /// Adds a request, unless it is there already.
     mutating func enqueue(
         _ number: UInt64,

@@ -39,9 +39,11 @@
 //   0x105 saveSnapshot     text name · version u32 · mark · blob · replacing position 24
 //   0x106 importValues     number u64 · 0 begin: isReplacing u8 | 1 part: index u32 · as edit
 //                          | 2 commit: parts u32 | 3 cancel
+//   0x107 setPolicy        policy (see PartitionPolicy) · isChange u8
 //   mark                count u64 · position 24
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
 
+import MeshConsensus
 import MeshTimeline
 package import MeshWire
 
@@ -106,6 +108,9 @@ extension RoomCommand {
         case .importValues(let number, let step):
             writer.write(number)
             step.encode(into: &writer)
+        case .setPolicy(let policy, let isChange):
+            policy.encode(into: &writer)
+            writer.write(flag: isChange)
         case .acceptMove(let draft, let basis):
             writer.write(draft)
             basis.encode(into: &writer)
@@ -284,6 +289,11 @@ extension RoomCommand {
                 try reader.readMove(),
                 note: try reader.readString(limit: most),
                 try DecisionBasis(reading: &reader)
+            )
+        case .setPolicy:
+            command = .setPolicy(
+                try PartitionPolicy(reading: &reader),
+                isChange: try reader.readFlag()
             )
         case .declineHosting:
             command = .declineHosting

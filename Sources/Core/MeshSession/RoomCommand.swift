@@ -1,3 +1,4 @@
+package import MeshConsensus
 package import MeshTimeline
 package import MeshWire
 
@@ -91,13 +92,37 @@ package enum RoomCommand: Hashable, Sendable {
     case saveSnapshot(MachineSnapshot, replacing: Position)
     /// 0x106: a step of the import that the origin has given this number.
     case importValues(UInt64, ImportStep)
+    /// 0x107: sets the room's policy; unless `isChange`, only if it has none.
+    case setPolicy(PartitionPolicy, isChange: Bool)
 }
 
 extension RoomCommand {
-    /// Whether only the room's primary component may do it: what both sides of a split would regret.
+    /// Whether only the primary side may do it, under any policy: what both sides of a split would regret.
     package var demandsPrimary: Bool {
-        // An expiry is the leader's own tidying.
-        self == .endSession(isExpiry: false)
+        switch self {
+        case .endSession(let isExpiry): !isExpiry
+        case .setPolicy(_, let isChange): isChange
+        default: false
+        }
+    }
+
+    /// Whether it changes a session's lasting values or its log.
+    package var isLasting: Bool {
+        switch self {
+        case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .importValues, .append,
+            .refuseMove, .acceptMove, .rejectMove, .appendCommands:
+            true
+        default: false
+        }
+    }
+
+    /// Whether its answer promises something, so that the room's policy decides whether it is final.
+    package var isPromise: Bool {
+        if case .putEphemeral(_, let expected, _) = self {
+            expected != .anything
+        } else {
+            isLasting
+        }
     }
 }
 
@@ -142,6 +167,7 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case appendCommands = 0x104
     case saveSnapshot = 0x105
     case importValues = 0x106
+    case setPolicy = 0x107
 }
 
 extension CommandType {
@@ -341,6 +367,7 @@ extension RoomCommand {
         case .appendCommands: .appendCommands
         case .saveSnapshot: .saveSnapshot
         case .importValues: .importValues
+        case .setPolicy: .setPolicy
         }
     }
 
@@ -407,7 +434,7 @@ extension RoomCommand {
             try Self.require(key.utf8.count, atMost: Limits.keyBytes)
         case .endSession, .join, .leave, .expire, .giveLead, .takeLead, .setLeadMode,
             .removeAttachment, .requestState, .releaseLock, .expireLocks,
-            .declineHosting, .importValues:
+            .declineHosting, .importValues, .setPolicy:
             break
         }
     }

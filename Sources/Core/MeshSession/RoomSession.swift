@@ -42,6 +42,7 @@ package struct RoomSession: Hashable, Sendable {
     package internal(set) var log = OrderedLog()
     /// What is on: items, who is where, what comes next.
     package internal(set) var playback = PlaybackState()
+    var writes: WriteHistory = WriteHistory()
 
     init(id: SessionID, initiator: ProcessID, startedAt: Position, blueprint: SessionBlueprint) {
         self.id = id

@@ -27,6 +27,9 @@ extension RoomState {
         case .releaseLock(let number):
             locks.release(number, of: origin, at: position)
             return .done
+        case .setPolicy(let next, let isChange):
+            if isChange || policy == nil { policy = next }
+            return .done
         case .expireLocks(let start):
             guard origin.tag == leader else { throw .notLeader }
             locks.expire(absentSince: start, at: position)
@@ -70,7 +73,8 @@ extension RoomState {
         guard let caller = sessions[index].participant(of: origin) else { throw .notJoined }
         switch command {
         case .setProfile, .startSession, .endSession, .join, .expire, .playback,
-            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks:
+            .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks,
+            .setPolicy:
             preconditionFailure("handled above: \(command.type)")
         case .leave:
             remove(caller.id, fromSessionAt: index, .left)
@@ -158,7 +162,11 @@ extension RoomState {
         case .put, .compareAndSet, .delete, .add, .insert, .withdraw, .edit, .putEphemeral,
             .importValues:
             try requireControl(caller, sessionAt: index)
-            return try write(command, by: caller.id, sessionAt: index, at: position)
+            let writer: ValueWriter = ValueWriter(
+                author: caller.id,
+                isFinal: record.requiresPrimary
+            )
+            return try write(command, by: writer, sessionAt: index, at: position)
         }
     }
 

@@ -66,6 +66,13 @@ extension RoomState {
         events.append(.leadChanged(sessions[index].id, old: old, new: new, reason))
     }
 
+    /// Returns whether a member's disk keeps a session's values for it; an activity still frees its slot.
+    private func outlastsProcesses(_ session: RoomSession) -> Bool {
+        rules.tracksWrites && session.slot.isEmpty
+            && session.values.count > session.values.totals.ephemeralCount
+            && members.contains(where: \.process.isDurable)
+    }
+
     /// Takes a participant out and does, in the same command, what follows from it: the lead's
     /// succession, the session's end.
     mutating func remove(
@@ -79,8 +86,8 @@ extension RoomState {
         let participant = sessions[index].participants.remove(at: place)
         sessions[index].clearSeats()
         removeEphemeralValues(of: id, sessionAt: index)
-        if participant.process.isDurable, reason == .processLeft || reason == .expired,
-            sessions[index].lifetime == .untilEmpty
+        if reason == .processLeft || reason == .expired, sessions[index].lifetime == .untilEmpty,
+            participant.process.isDurable || outlastsProcesses(sessions[index])
         {
             sessions[index].lifetime = .stored
         }

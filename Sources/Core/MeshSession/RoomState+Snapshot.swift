@@ -4,7 +4,7 @@
 //
 //   FE and the rules' version u8, unless that is 0
 //   3 and what is held by reference (see PagedValues), if anything is; those sessions have no values below
-//   version u8 (2 if it has leases, else 1) · 0 u8 · leader u64
+//   version u8 (2 if it has leases, else 1) · hasPolicy u8 (· policy) · leader u64
 //   members, by process:   process · profile · isPresent u8 · changedAt position
 //   sessions, by id:       id 16 · initiator process · startedAt position · lifetime u8
 //                          activity · options 13 · leadMode u8 · text slot · lead 16 (zero: none)
@@ -17,6 +17,8 @@
 //   playback                   (see MeshWire's PlaybackState+Coding.swift)
 //   extended:                  bit 7 of lifetime adds declinesHosting u8 to each participant,
 //                              and hasMachine u8 before the log (see OrderedLog)
+//   written:                   bit 6 of lifetime adds isFinal u8 to each value, and at the end
+//                              hasFinalWrites u8 · lastMergeable position
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version
@@ -70,7 +72,8 @@ extension RoomState {
 
     private func write(to writer: inout ByteWriter) {
         writer.write(UInt8(hasLeases ? 2 : 1))
-        writer.write(UInt8(0))
+        writer.write(flag: policy != nil)
+        policy?.encode(into: &writer)
         writer.write(leader)
         writer.writeCount(members.count)
         for member in members {
@@ -107,7 +110,7 @@ extension RoomState {
             version == Self.pagedVersion ? try PagedValues(reading: &reader, pages: pages) : nil
         if paged != nil { version = try reader.read() }
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
-        guard try reader.read(UInt8.self) == 0 else { throw .invalid(at: reader.offset - 1) }
+        if try reader.readFlag() { restored.policy = try PartitionPolicy(reading: &reader) }
         restored.leader = try reader.read()
         for _ in 0..<(try reader.readCount(limit: SessionLimits.members)) {
             let start = reader.offset
@@ -192,6 +195,7 @@ extension RoomState {
                 guard unread.contains(index) else { throw .invalid(at: reader.offset) }
                 var value: StoredValue = entries[index].value
                 value.isEphemeral = true
+                guard !value.isFinal else { throw .invalid(at: reader.offset) }
                 updates.append((entries[index].key, value))
                 unread = index + 1..<entries.count
             }
@@ -220,6 +224,8 @@ extension RoomState {
 extension RoomSession {
     /// Marks the encoding of a session that has a state machine, or a participant that declines hosting.
     private static let extendedFlag: UInt8 = 0x80
+    /// Marks the encoding of a session that has a ``WriteHistory``.
+    private static let writtenFlag: UInt8 = 0x40
 
     private var isExtended: Bool { log.machine != nil || !hostDecliners.isEmpty }
 
@@ -228,7 +234,9 @@ extension RoomSession {
         writer.write(id)
         writer.write(initiator)
         writer.write(startedAt)
-        writer.write(lifetime.rawValue | (isExtended ? Self.extendedFlag : 0))
+        let isWritten: Bool = writes != WriteHistory()
+        let flags: UInt8 = (isExtended ? Self.extendedFlag : 0) | (isWritten ? Self.writtenFlag : 0)
+        writer.write(lifetime.rawValue | flags)
         writer.write(activity)
         writer.write(options)
         writer.write(leadMode.rawValue)
@@ -256,12 +264,14 @@ extension RoomSession {
             writer.write(entry.value.content)
             writer.write(entry.value.version)
             writer.write(entry.value.author)
+            if isWritten { writer.write(flag: entry.value.isFinal) }
         }
         writer.writeCount(journal.count)
         for record in journal { writer.write(record) }
         if isExtended { writer.write(flag: log.machine != nil) }
         log.encode(into: &writer)
         writer.write(playback)
+        if isWritten { writes.encode(into: &writer) }
     }
 
     @_lifetime(reader: copy reader)
@@ -273,7 +283,10 @@ extension RoomSession {
         let startedAt = try reader.readPosition()
         let flags: UInt8 = try reader.read()
         let isExtended: Bool = flags & Self.extendedFlag != 0
-        guard let lifetime = SessionLifetime(rawValue: flags & ~Self.extendedFlag) else {
+        let isWritten: Bool = flags & Self.writtenFlag != 0
+        guard
+            let lifetime = SessionLifetime(rawValue: flags & ~Self.extendedFlag & ~Self.writtenFlag)
+        else {
             throw .invalid(at: reader.offset - 1)
         }
         let activity = try reader.readActivity()
@@ -306,11 +319,12 @@ extension RoomSession {
             kicked.append(try reader.read())
         }
         try readParticipants(&reader, isExtended: isExtended)
-        try readValues(&reader, limits: limits, paging)
+        try readValues(&reader, isWritten: isWritten, limits: limits, paging)
         try readJournal(&reader)
         let hasMachine: Bool = isExtended ? try reader.readFlag() : false
         log = try OrderedLog(reading: &reader, hasMachine: hasMachine)
         playback = try reader.readPlayback()
+        if isWritten { writes = try WriteHistory(reading: &reader) }
         let isLeadKnown = self.lead.map { participant($0) != nil } ?? true
         guard id != .zero, isLeadKnown, isExtended == self.isExtended else {
             throw .invalid(at: start)
@@ -345,6 +359,7 @@ extension RoomSession {
     @_lifetime(reader: copy reader)
     private mutating func readValues(
         _ reader: inout ByteReader,
+        isWritten: Bool,
         limits: StateLimits,
         _ paging: Paging
     ) throws(WireError) {
@@ -352,11 +367,12 @@ extension RoomSession {
         for _ in 0..<(try reader.readCount(limit: limits.valueCount)) {
             let start = reader.offset
             let key = try reader.readString(limit: Limits.keyBytes)
-            let value = StoredValue(
+            var value = StoredValue(
                 content: try reader.readContent(),
                 version: try reader.readPosition(),
                 author: try reader.read()
             )
+            if isWritten { value.isFinal = try reader.readFlag() }
             guard (entries.last?.key ?? "").utf8.lexicographicallyPrecedes(key.utf8) else {
                 throw .invalid(at: start)
             }

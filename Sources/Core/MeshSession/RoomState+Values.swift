@@ -4,17 +4,17 @@ extension RoomState {
     /// Applies a command of the values; the caller may change them.
     mutating func write(
         _ command: RoomCommand,
-        by author: ParticipantID,
+        by writer: ValueWriter,
         sessionAt index: Int,
         at position: Position
     ) throws(CommandRefusal) -> CommandResult {
         switch command {
         case .put(let key, let bytes):
-            try store(.bytes(bytes), key, by: author, sessionAt: index, at: position)
+            try store(.bytes(bytes), key, by: writer, sessionAt: index, at: position)
             return .stored(version: position)
         case .compareAndSet(let key, let expected, let bytes):
             try require(expected, of: sessions[index].values[key])
-            try store(.bytes(bytes), key, by: author, sessionAt: index, at: position)
+            try store(.bytes(bytes), key, by: writer, sessionAt: index, at: position)
             return .stored(version: position)
         case .putEphemeral(let key, let expected, let bytes):
             try require(expected, of: sessions[index].values[key])
@@ -22,7 +22,7 @@ extension RoomState {
                 .bytes(bytes),
                 key,
                 isEphemeral: true,
-                by: author,
+                by: writer,
                 sessionAt: index,
                 at: position
             )
@@ -32,27 +32,29 @@ extension RoomState {
             try require(expected, of: present)
             guard present != nil else { return .done }
             sessions[index].values.apply([(key, nil)], paging)
-            events.append(.valueChanged(sessions[index].id, key: key, value: nil, by: author))
+            events.append(
+                .valueChanged(sessions[index].id, key: key, value: nil, by: writer.author)
+            )
             return .done
         case .add(let key, let amount):
             let sum = try sum(of: sessions[index].values[key], amount)
-            try store(.counter(sum), key, by: author, sessionAt: index, at: position)
+            try store(.counter(sum), key, by: writer, sessionAt: index, at: position)
             return .counted(sum, version: position)
         case .insert(let key, let element):
-            return try change(key, by: author, sessionAt: index, at: position) { elements in
+            return try change(key, by: writer, sessionAt: index, at: position) { elements in
                 let place = elements.firstIndex { !$0.lexicographicallyPrecedes(element) }
                 guard let place else { return elements.append(element) }
                 if elements[place] != element { elements.insert(element, at: place) }
             }
         case .withdraw(let key, let element):
-            return try change(key, by: author, sessionAt: index, at: position) { elements in
+            return try change(key, by: writer, sessionAt: index, at: position) { elements in
                 elements.removeAll { $0 == element }
             }
         case .edit(let edits):
-            try apply(edits, by: author, sessionAt: index, at: position)
+            try apply(edits, by: writer, sessionAt: index, at: position)
             return .stored(version: position)
         case .importValues(let number, let step):
-            return try perform(step, ofImport: number, by: author, sessionAt: index, at: position)
+            return try perform(step, ofImport: number, by: writer, sessionAt: index, at: position)
         default:
             preconditionFailure("not a command of the values: \(command.type)")
         }
@@ -85,7 +87,7 @@ extension RoomState {
     /// Checks the limits on the result, so that the order of the edits does not matter.
     private mutating func apply(
         _ edits: [ValueEdit],
-        by author: ParticipantID,
+        by writer: ValueWriter,
         sessionAt index: Int,
         at position: Position
     ) throws(CommandRefusal) {
@@ -94,36 +96,38 @@ extension RoomState {
         let updates: [ValueTable.Update] = edits.filter { edit in
             let existed: Bool? = exists.updateValue(edit.value != nil, forKey: Array(edit.key.utf8))
             return edit.value != nil || existed ?? (table[edit.key] != nil)
-        }.map { $0.update(version: position, author: author) }
+        }.map { $0.update(version: position, by: writer) }
         table.apply(updates, paging)
         try requireRoom(forValues: table.totals, sessionAt: index)
         sessions[index].values = table
         for (key, value) in updates {
-            events.append(.valueChanged(sessions[index].id, key: key, value: value, by: author))
+            events.append(
+                .valueChanged(sessions[index].id, key: key, value: value, by: writer.author)
+            )
         }
     }
 
     private mutating func perform(
         _ step: ImportStep,
         ofImport number: UInt64,
-        by author: ParticipantID,
+        by writer: ValueWriter,
         sessionAt index: Int,
         at position: Position
     ) throws(CommandRefusal) -> CommandResult {
         let own: ValueImport? = pendingImport.flatMap {
-            $0.owner == author && $0.number == number ? $0 : nil
+            $0.owner == writer.author && $0.number == number ? $0 : nil
         }
         switch step {
         case .begin(let isReplacing):
             pendingImport = ValueImport(
                 into: sessions[index],
-                by: author,
+                by: writer.author,
                 number: number,
                 isReplacing: isReplacing
             )
         case .part(let part, let edits):
             guard var next = own, next.partCount == part else { throw .stale }
-            next.add(edits, paging)
+            next.add(edits, by: writer, paging)
             try requireRoom(forValues: next.table.totals, sessionAt: index)
             pendingImport = next
         case .commit(let parts):
@@ -182,7 +186,7 @@ extension RoomState {
     /// Changes a set; one that does not change keeps its version and makes no event.
     private mutating func change(
         _ key: String,
-        by author: ParticipantID,
+        by writer: ValueWriter,
         sessionAt index: Int,
         at position: Position,
         _ body: (inout [[UInt8]]) -> Void
@@ -197,7 +201,7 @@ extension RoomState {
         body(&elements)
         if let present, elements == before { return .stored(version: present.version) }
         guard present != nil || !elements.isEmpty else { return .done }
-        try store(.set(elements), key, by: author, sessionAt: index, at: position)
+        try store(.set(elements), key, by: writer, sessionAt: index, at: position)
         return .stored(version: position)
     }
 
@@ -205,18 +209,19 @@ extension RoomState {
         _ content: ValueContent,
         _ key: String,
         isEphemeral: Bool = false,
-        by author: ParticipantID,
+        by writer: ValueWriter,
         sessionAt index: Int,
         at position: Position
     ) throws(CommandRefusal) {
         guard content.byteCount <= Limits.valueBytes else {
             throw .tooLarge(limit: Limits.valueBytes)
         }
-        var value = StoredValue(content: content, version: position, author: author)
+        var value: StoredValue = writer.value(content, version: position)
         value.isEphemeral = isEphemeral
+        value.isFinal = writer.isFinal && !isEphemeral
         let growth: ValueTotals = ValueTotals(key, value) - sessions[index].values.totals(of: key)
         try requireRoom(forValues: sessions[index].values.totals + growth, sessionAt: index)
         sessions[index].values.apply([(key, value)], paging)
-        events.append(.valueChanged(sessions[index].id, key: key, value: value, by: author))
+        events.append(.valueChanged(sessions[index].id, key: key, value: value, by: writer.author))
     }
 }

@@ -16,6 +16,8 @@ package struct RoomState: Sendable {
     package internal(set) var conflicts = ConflictList()
     /// The holders and waiters of the locks of all sessions.
     package internal(set) var locks: LockTable = LockTable()
+    /// `nil` until a member has chosen one.
+    package internal(set) var policy: PartitionPolicy?
     /// The tag of the process that leads the view.
     package internal(set) var leader: UInt64 = 0
     /// The rules by which the next entry is applied; only a stored history has others than the current ones.
@@ -123,7 +125,12 @@ package struct RoomState: Sendable {
         }
         do {
             try command.validate()
-            return try perform(command, from: record, at: position)
+            guard record.fences.allSatisfy(locks.upholds) else { return .refused(.fenced) }
+            let result: CommandResult = try perform(command, from: record, at: position)
+            if command.isLasting, rules.tracksWrites, let index = sessionIndex(record.session) {
+                sessions[index].writes.record(isFinal: record.requiresPrimary, at: position)
+            }
+            return result
         } catch {
             return .refused(error)
         }

@@ -10,6 +10,8 @@ package struct StoredValue: Hashable, Sendable {
     package var author: ParticipantID
     /// Whether it ends with its author.
     package var isEphemeral: Bool = false
+    /// Whether a final write stored it, so that no merge takes it over.
+    package var isFinal: Bool = false
 
     package init(content: ValueContent, version: Position, author: ParticipantID) {
         self.content = content
@@ -22,6 +24,18 @@ package struct StoredValue: Hashable, Sendable {
 
     /// Returns whether it is an ephemeral value of this participant.
     package func isEphemeral(of owner: ParticipantID) -> Bool { isEphemeral && author == owner }
+}
+
+/// Who writes a value, and whether the write is final.
+struct ValueWriter {
+    let author: ParticipantID
+    let isFinal: Bool
+
+    func value(_ content: ValueContent, version: Position) -> StoredValue {
+        var value: StoredValue = StoredValue(content: content, version: version, author: author)
+        value.isFinal = isFinal
+        return value
+    }
 }
 
 /// What a value is.

@@ -71,7 +71,8 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             )
         case .read(let key, let isLocal):
             reads[request] = key
-            command = .read(request, isLocal ? .local : .linearizable)
+            let level: ReadLevel = scenario.policy == .majority ? .final : .linearizable
+            command = .read(request, isLocal ? .local : level)
         case .acknowledgeConflict(let key):
             let (session, key) = try split(key)
             command = submit(

@@ -8,7 +8,7 @@ protocol ScenarioEvent: RawRepresentable<String>, CaseIterable {}
 /// What `event NAME` can name on the consensus layer.
 enum ConsensusScenarioEvent: String, ScenarioEvent {
     case discarded, merged, left, linkShaky, linkSteady, evidence, stateReplaced, estranged
-    case full, tagCollision, duplicateIdentity, buried, policyMismatch, otherRoom
+    case full, tagCollision, duplicateIdentity, buried, otherRoom
 
     init(_ refusal: JoinRefusal) {
         switch refusal {
@@ -16,7 +16,6 @@ enum ConsensusScenarioEvent: String, ScenarioEvent {
         case .tagCollision: self = .tagCollision
         case .duplicateIdentity: self = .duplicateIdentity
         case .buried: self = .buried
-        case .policyMismatch: self = .policyMismatch
         case .otherRoom: self = .otherRoom
         }
     }

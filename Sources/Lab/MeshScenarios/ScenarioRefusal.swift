@@ -8,7 +8,8 @@ import MeshSimulator
 struct ScenarioRefusal {
     /// What `refused WHY` can name; a run can report no others, so the parser's list is complete.
     enum Reason: String, CaseIterable {
-        case mismatch, notJoined, notPrimary, suspended, busy, tooLarge, noStore, badSignature
+        case mismatch, notJoined, notPrimary, suspended, inDoubt, busy, tooLarge, noStore,
+            badSignature
         case originExpired, sequenceReused, malformed, invalid, full, notMember
         case noSuchSession, sessionExists, alreadyJoined, locked, banned, noSuchParticipant
         case participantAway, notExpired, notLead, notInitiator, notLeader, noLead
@@ -27,7 +28,7 @@ struct ScenarioRefusal {
     /// Returns the reasons that occur on a layer.
     static func names(on layer: SimulatedLayer) -> [String] {
         let consensus: [Reason] = [
-            .mismatch, .left, .notJoined, .notPrimary, .suspended, .busy, .tooLarge, .noStore,
+            .mismatch, .left, .notJoined, .suspended, .inDoubt, .busy, .tooLarge, .noStore,
             .badSignature, .originExpired, .sequenceReused,
         ]
         let engine: [Reason] = Reason.allCases.filter { $0 != .mismatch }
@@ -50,6 +51,7 @@ struct ScenarioRefusal {
             word = "suspended(\(have),\(need))"
         case .notJoined: reason = .notJoined
         case .notPrimary: reason = .notPrimary
+        case .inDoubt: reason = .inDoubt
         case .busy: reason = .busy
         case .tooLarge: reason = .tooLarge
         case .noStore: reason = .noStore
@@ -87,7 +89,7 @@ struct ScenarioRefusal {
         case .noSuchConflict: reason = .noSuchConflict
         case .noSuchAttachment: reason = .noSuchAttachment
         case .moveDecided: reason = .moveDecided
-        case .stale: reason = .stale
+        case .stale, .fenced: reason = .stale
         }
         text = reason.rawValue
     }

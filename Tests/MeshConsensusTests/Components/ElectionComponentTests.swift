@@ -41,13 +41,13 @@ import Testing
     @Test("a candidate fetches the longest log before it writes its view")
     func takeover() throws {
         var (context, voter) = (
-            Context.fixture(me: 2, policy: .majority), Context.fixture(me: 3, policy: .majority)
+            Context.fixture(me: 2), Context.fixture(me: 3)
         )
         voter.log.sequence(.command(command(1, of: 1)))
         var election = Election(now: context.now)
         let members = Array(try #require(context.view).members.dropFirst())
-        _ = election.propose(Proposal(.suspicion, members: members, context), &context)
-        #expect(context.takeSent() == ["prepare>3", "prepare>1"])
+        _ = election.propose(Proposal(.suspicion, members: members), &context)
+        #expect(context.takeSent() == ["prepare>3"])
         let epoch = context.log.promised
         let status = Election.Status(hasLiveLeader: false, prefersQuorum: false)
         let promise = Inbound(.promise(Message.Promise(voter)), from: 3, in: epoch)
@@ -61,61 +61,26 @@ import Testing
         #expect(install.view?.primary == true)
     }
 
-    @Test("without a majority a candidate writes nothing, and backs off")
-    func minority() {
-        var context = Context.fixture(me: 3, policy: .majority)
+    @Test("without a majority a candidate writes a view that is not primary")
+    func minority() throws {
+        var context = Context.fixture(me: 3)
         var election = Election(now: context.now)
-        _ = election.campaign(
-            Proposal(.suspicion, members: [context.newMember], context),
-            prefersQuorum: false,
-            &context
-        )
-        context.pass(100)
-        #expect(election.tick(prefersQuorum: false, &context).map(kind) == ["abandoned"])
-        #expect((context.log.head, context.log.promised.counter) == (1, 1))
-        #expect(election.campaignAt == context.now + .milliseconds(50))
+        let proposal = Proposal(.suspicion, members: [context.newMember])
+        let actions = election.campaign(proposal, prefersQuorum: false, &context)
+        guard case .lead(let install, _)? = actions.last else { throw Unexpected() }
+        #expect(install.view?.primary == false)
     }
 
-    @Test(
-        "a member without news of a quorum is suspended, and starts a branch after the survivor timeout"
-    )
-    func suspension() {
-        var context = Context.fixture(me: 2, policy: .majority(survivor: .seconds(5)))
-        var watch = QuorumWatch(now: context.now)
-        let election = Election(now: context.now)
-        var actions: [QuorumWatch.Action?] = []
-        for step in [290, 20, 5000, 100] {
-            context.pass(step)
-            actions.append(watch.tick(leadsQuorum: false, election: election, context))
-            if actions.last == .suspend, context.become(.suspended) { watch.didSuspend(context) }
-        }
-        #expect(actions == [nil, .suspend, nil, .startBranch])
-    }
-
-    @Test(
-        "a branch waits for a view that another process is forming, but not for an own failed one",
-        arguments: [(proposer: 3 as UInt64, wait: 6), (proposer: 1, wait: 2)]
-    )
-    func branchAfterPromise(proposer: UInt64, wait: Int) {
-        var context = Context.fixture(me: 1, policy: .majority)
-        context.pass(4000)
-        context.peers.refresh(diskDelay: .seconds(1), now: context.now)
-        context.log.promise(Epoch(counter: 2, proposer: proposer))
-        context.become(.suspended)
-        var watch = QuorumWatch(now: context.now)
-        watch.hurry(context)
-        #expect(watch.deadline(promisedAt: context.now, context) == context.now + .seconds(wait))
-    }
-
-    @Test("a forgotten quorum stays forgotten, also with a timeout longer than the clock has run")
-    func forgottenQuorum() {
-        var context = Context.fixture(me: 2, policy: .majority)
-        context.peers.refresh(diskDelay: context.now - .zero + .seconds(1), now: context.now)
-        var watch = QuorumWatch(now: context.now)
-        watch.forgetQuorum()
-        context.become(.suspended)
-        #expect(
-            watch.tick(leadsQuorum: false, election: Election(now: context.now), context) == nil
-        )
+    @Test("a voter that has followed the primary views further is left out, whatever its head")
+    func voterAhead() throws {
+        var context = Context.fixture(me: 1)
+        var promise = Message.Promise(Context.fixture(me: 2))
+        promise.primary.elected.epoch.counter += 1
+        var proposal = Proposal(.change, members: try #require(context.view).members)
+        proposal.restart(context)
+        proposal.record(promise, of: peer(2), context)
+        #expect(proposal.branches(fetched: nil, context).foreign == [2])
+        let epoch = Epoch(counter: 9, proposer: 1)
+        #expect(proposal.write(epoch, fetched: nil, parents: [], &context).view?.primary == false)
     }
 }

@@ -21,12 +21,8 @@ extension Inbound {
 
 extension Context {
     /// The context of process `me` in a committed primary view of `1...count` that process 1 leads.
-    static func fixture(
-        me: UInt64,
-        count: UInt64 = 3,
-        policy: PartitionPolicy = .available
-    ) -> Context {
-        var context = outsider(me, policy: policy)
+    static func fixture(me: UInt64, count: UInt64 = 3) -> Context {
+        var context = outsider(me)
         let start = Position(epoch: Epoch(counter: 1, proposer: 1), index: 1)
         let view = View(
             epoch: start.epoch,
@@ -48,17 +44,16 @@ extension Context {
     }
 
     /// The context of a process that knows the room and has an empty log.
-    static func outsider(_ me: UInt64, policy: PartitionPolicy = .available) -> Context {
+    static func outsider(_ me: UInt64) -> Context {
         let now = Instant.zero + .seconds(100)
         var log = ReplicatedLog(
             owner: peer(me),
-            policy: policy,
             machine: Ledger(),
             digest: quickDigest,
             verify: { _ in true },
             now: now
         )
-        log.start(genesis: log.genesis(of: .zero, policy: policy), policy: policy)
+        log.start(genesis: log.genesis(of: .zero, policy: .available), policy: .available)
         let signing = Signing(
             sign: { _, _ in Array(repeating: 1, count: 64) },
             verify: { _, _, _, signature in signature.first == 1 }

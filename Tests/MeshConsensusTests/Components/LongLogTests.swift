@@ -18,7 +18,7 @@ struct LongLogTests {
             let log = context.log
             let header = StorageHeader(
                 incarnation: 1,
-                policy: .available,
+                genesisPolicy: .available,
                 genesis: .zero,
                 promised: log.promised,
                 commit: log.commit,

@@ -7,7 +7,6 @@ import Testing
     private func join(_ context: Context) -> Message.Join {
         Message.Join(
             ability: 0,
-            policy: 255,
             heads: [.init(index: context.log.head, hash: context.log.chain.headHash)]
         )
     }
@@ -84,7 +83,7 @@ import Testing
         #expect(membership.admit(join(context), of: peer(4), &context) == true)
         #expect(
             membership.admit(
-                Message.Join(ability: 0, policy: 255, heads: []),
+                Message.Join(ability: 0, heads: []),
                 of: peer(5),
                 &context
             ) == true
@@ -134,7 +133,7 @@ import Testing
             var election = Election(now: context.now)
             election.observe(Epoch(counter: tag, proposer: 0))
             if case .lead(let install, _)? = election.propose(
-                Proposal(.change, members: [context.newMember], context),
+                Proposal(.change, members: [context.newMember]),
                 &context
             ).last, let view = install.view {
                 context.log.install(view, now: context.now)

@@ -9,7 +9,6 @@ import Testing
     private func emptyLog() -> ReplicatedLog {
         ReplicatedLog(
             owner: Self.owner,
-            policy: .majority,
             machine: Ledger(),
             digest: quickDigest,
             verify: { _ in true },
@@ -33,7 +32,7 @@ import Testing
 
     @Test("a stale vote counts only when all voters take part")
     func quorum() {
-        let context = Context.fixture(me: 1, count: 5, policy: .majority)
+        let context = Context.fixture(me: 1, count: 5)
         let results = ([[1, 2, 3], [1, 2, 3, 4], [1, 2, 3, 4, 5]] as [[UInt64]]).map { tags in
             [[], [3], [1, 2, 3]].map {
                 Quorum.isMet(context.log.required, by: tags, stale: $0, or: [], context)

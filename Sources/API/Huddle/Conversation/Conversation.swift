@@ -132,7 +132,7 @@ public final class Conversation: Sendable {
         let view = await room?.view
         let diagnosis: EligibilityDiagnosis? =
             // A view that is being changed is one all the same.
-            if room == nil { .noRoom } else if view == nil || view?.suspension != nil {
+            if room == nil { .noRoom } else if view == nil || view?.leader == nil {
                 .viewNotInstalled
             } else { nil }
         become(diagnosis, for: node)

@@ -2,7 +2,7 @@ import MeshEngine
 import MeshMessaging
 import MeshNet
 import MeshSession
-import MeshWire
+package import MeshWire
 import Synchronization
 
 extension Session {
@@ -15,14 +15,17 @@ extension Session {
         package static var margin: Duration { LeaseTimes.margin }
 
         /// A number that is larger than those of all earlier holders.
-        public let token: UInt64
+        public var token: UInt64 { fence.token }
+        package let fence: Fence
 
         private let node: Node
         private let status: LockStatus
         private let isReleasedInTime: Atomic<Bool> = Atomic(false)
 
-        fileprivate init(token: UInt64, status: LockStatus, node: Node) {
-            (self.token, self.status, self.node) = (token, status, node)
+        fileprivate init(fence: Fence, status: LockStatus, node: Node) {
+            self.fence = fence
+            self.status = status
+            self.node = node
         }
 
         deinit { giveUp() }
@@ -45,6 +48,15 @@ extension Session {
             let goal: Instant = await node.renewLease()
             for await case .held(_, let until) in events where until >= goal { return isHeld }
             return false
+        }
+
+        /// Runs `body`, whose writes to this room are final, and fail with `lockLost` once the grant has ended.
+        ///
+        /// That includes the writes of the tasks that it starts, unless they are detached.
+        nonisolated(nonsending) public func fenced<Value>(
+            _ body: nonisolated(nonsending) () async throws -> Value
+        ) async rethrows -> Value {
+            try await Fence.$held.withValue(Fence.held + [fence]) { try await body() }
         }
 
         /// Returns when the lock is lost or released, or the task is cancelled.
@@ -82,10 +94,17 @@ extension Session {
         }
         let status: LockStatus = LockStatus(node.takeRequest())
         let events: MailboxSequence<LockEvent> = status.events()
-        try await node.requestLock(name, in: key, timeout: timeout, status: status)
+        let (room, holder): (UInt64, UInt64) = try await node.requestLock(
+            name,
+            in: key,
+            timeout: timeout,
+            status: status
+        )
         var iterator: MailboxSequence<LockEvent>.Iterator = events.makeAsyncIterator()
         switch await iterator.next() {
-        case .held(let token, _)?: return Lock(token: token, status: status, node: node)
+        case .held(let token, _)?:
+            let fence: Fence = Fence(room: room, holder: holder, token: token)
+            return Lock(fence: fence, status: status, node: node)
         case .ended(let ending)?: throw await node.error(for: ending)
         case nil:
             node.post(.unlock(status.request))
@@ -95,6 +114,8 @@ extension Session {
 
     /// Runs `body` while it holds a lock, and cancels it if the lock is lost.
     ///
+    /// The writes of `body` are fenced, as in ``Lock/fenced(_:)``.
+    ///
     /// - Throws: What ``lock(_:timeout:)`` or `body` throws, or `lockLost` if `body` returns after the lock was lost.
     public func withLock<Value: Sendable>(
         _ name: String,
@@ -102,7 +123,7 @@ extension Session {
         _ body: @escaping @Sendable (Lock) async throws -> Value
     ) async throws -> Value {
         let held: Lock = try await lock(name, timeout: timeout)
-        let work: Task<Value, any Error> = Task { try await body(held) }
+        let work: Task<Value, any Error> = Task { try await held.fenced { try await body(held) } }
         let watcher: Task<Void, Never> = Task {
             await held.waitUntilLost()
             work.cancel()
@@ -157,12 +178,13 @@ extension Node {
         return loop.turnInstant + LeaseTimes.lease
     }
 
+    /// Returns the parts of the grant's ``Fence`` that are known before its token.
     fileprivate func requestLock(
         _ name: String,
         in session: SessionKey,
         timeout: Duration?,
         status: LockStatus
-    ) throws(HuddleError) {
+    ) throws(HuddleError) -> (room: UInt64, holder: UInt64) {
         try require(session.membership)
         guard !Task.isCancelled else { throw .cancelled }
         // A node may be out of the shared session for a while, during which a request only has to wait.
@@ -172,6 +194,7 @@ extension Node {
         stay.locks[status.request] = status
         let bounded: Duration? = timeout.map { min(max($0, .zero), .seconds(1_000_000_000)) }
         handle(.lease(.lock(status.request, name: name, session: session.id, timeout: bounded)))
+        return (driver.engine.fenceRoom ?? 0, driver.engine.process.tag)
     }
 
     fileprivate func error(for ending: LockEvent.Ending) -> HuddleError {
@@ -183,9 +206,7 @@ extension Node {
         case .timedOut where stay.view?.isPrimary == true:
             HuddleError(.timedOut, "the lock was not granted in time")
         case .timedOut:
-            .unresponsive(
-                "the lock was not granted in time, because this node is not on the room's primary side"
-            )
+            .unresponsive("the lock was not granted in time, because \(primaryShortage)")
         }
     }
 }

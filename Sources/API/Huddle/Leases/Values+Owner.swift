@@ -28,12 +28,14 @@ extension Values {
     /// Writes an ephemeral value, which lasts until `owner` ends or another write replaces it.
     ///
     /// Throws ``ValueError/conflict(current:)``, having changed nothing, if the value is not as `expected`.
+    /// Any side of a partition takes the write if it has no condition, or is `mergeable`.
     @discardableResult
     public func set(
         _ key: String,
         to value: [UInt8],
         if expected: Expectation = .anything,
-        ownedBy owner: Owner
+        ownedBy owner: Owner,
+        mergeable: Bool = false
     ) async throws(ValueError) -> Revision {
         let write: EphemeralWrite = EphemeralWrite(
             owner: owner.number,
@@ -43,7 +45,9 @@ extension Values {
             expected: expected.inner
         )
         do {
-            return Revision(try await node.submit(write, of: owner, in: session).position)
+            return Revision(
+                try await node.submit(write, of: owner, in: session, mergeable: mergeable).position
+            )
         } catch {
             throw ValueError(error)
         }
@@ -54,7 +58,8 @@ extension Node {
     fileprivate func submit(
         _ write: EphemeralWrite,
         of owner: Values.Owner,
-        in session: SessionKey
+        in session: SessionKey,
+        mergeable: Bool
     ) async throws(HuddleError) -> Committed {
         if session.id == .shared { await waitForSharedSession() }
         try require(session.membership)
@@ -62,6 +67,7 @@ extension Node {
             throw HuddleError(.refused, "the value's owner has ended, or belongs to another node")
         }
         defer { withExtendedLifetime(owner) {} }
-        return try await committed(within: .seconds(20)) { .lease(.write($0, write)) }
+        let terms: WriteTerms = try terms(isFinal: mergeable ? false : nil)
+        return try await committed(within: .seconds(20)) { .lease(.write($0, write, terms: terms)) }
     }
 }

@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshSession
 import MeshWire
 
@@ -9,8 +10,22 @@ struct CallTable<State: ReplicableState> {
         let token: UInt64
         let command: State.Command
         let payload: [UInt8]
-        let requiresPrimary: Bool
+        let terms: WriteTerms
         let deadline: Instant
+
+        /// Returns the terms with the policy's default filled in.
+        func terms(in view: LogView) -> WriteTerms {
+            let isFinal: Bool = !terms.fences.isEmpty || terms.isFinal ?? view.writesAreFinal
+            return WriteTerms(isFinal: isFinal, fences: terms.fences)
+        }
+    }
+
+    /// Commands that go into the log together.
+    struct Batch: Sendable {
+        let commands: CommandBatch
+        let terms: WriteTerms
+
+        var isFinal: Bool { terms.isFinal == true }
     }
 
     private struct Call {
@@ -25,16 +40,28 @@ struct CallTable<State: ReplicableState> {
     private var queued: [Call] = []
     /// The calls of the batch in flight.
     private var sent: [Call] = []
+    /// A final batch that the primary side was lost before answering; mergeable calls pass it.
+    private var parked: (batch: Batch, calls: [Call])?
     /// The calls that are in the log, and wait until no merge can change their outcomes.
     private var provisional: [Call] = []
 
-    var count: Int { queued.count + sent.count + provisional.count }
+    var count: Int { queued.count + sent.count + provisional.count + (parked?.calls.count ?? 0) }
     var provisionalTokens: Set<UInt64> { Set(provisional.map(\.request.token)) }
     var hasProvisional: Bool { !provisional.isEmpty }
     var lacksResults: Bool { sent.contains { $0.outcome == nil } }
 
-    func hasReady(isPrimary: Bool) -> Bool {
-        queued.contains { isPrimary || !$0.request.requiresPrimary }
+    func hasOverdue(now: Instant) -> Bool {
+        [queued, sent, provisional, parked?.calls ?? []].joined().contains {
+            $0.request.deadline <= now
+        }
+    }
+
+    func hasReady(in view: LogView) -> Bool {
+        view.isPrimary && parked != nil || queued.contains { isReady($0, in: view) }
+    }
+
+    private func isReady(_ call: Call, in view: LogView) -> Bool {
+        view.isPrimary || call.request.terms(in: view).isFinal == false
     }
 
     mutating func add(
@@ -47,15 +74,26 @@ struct CallTable<State: ReplicableState> {
     /// Numbers the next commands; one for which `check` throws ends with that error, and never reaches the log.
     mutating func takeBatch(
         after last: CommandID,
-        isPrimary: Bool,
+        in view: LogView,
         check: (State.Command) throws -> Void
-    ) -> CommandBatch? {
+    ) -> Batch? {
         assert(sent.isEmpty, "one batch is in flight at a time")
+        if view.isPrimary, let (batch, calls) = parked.take() {
+            sent = calls
+            return batch
+        }
+        guard let terms = queued.first(where: { isReady($0, in: view) })?.request.terms(in: view)
+        else { return nil }
         var bytes: Int = 0
+        var isOpen: Bool = true
         for var call in exchange(&queued, with: []) {
-            let isReady: Bool = isPrimary || !call.request.requiresPrimary
-            if isReady { bytes += call.request.payload.count }
-            guard isReady, sent.count < MachineLimits.batchCount, bytes <= MachineLimits.batchBytes
+            let isReady: Bool = isReady(call, in: view)
+            if isReady {
+                bytes += call.request.payload.count
+                isOpen = isOpen && call.request.terms(in: view) == terms
+            }
+            guard isReady, isOpen, sent.count < MachineLimits.batchCount,
+                bytes <= MachineLimits.batchBytes
             else {
                 queued.append(call)
                 continue
@@ -71,13 +109,19 @@ struct CallTable<State: ReplicableState> {
                 call.continuation.resume(throwing: error)
             }
         }
-        return sent.isEmpty
-            ? nil
-            : CommandBatch(
-                writer: last.writer,
-                previous: last.number,
-                payloads: sent.map(\.request.payload)
-            )
+        guard !sent.isEmpty else { return nil }
+        let commands: CommandBatch = CommandBatch(
+            writer: last.writer,
+            previous: last.number,
+            payloads: sent.map(\.request.payload)
+        )
+        return Batch(commands: commands, terms: terms)
+    }
+
+    /// Keeps the batch in flight for the primary side, unless nobody waits for it.
+    mutating func park(_ batch: Batch) {
+        assert(parked == nil && batch.isFinal)
+        if !sent.isEmpty { parked = (batch, exchange(&sent, with: [])) }
     }
 
     mutating func record(_ results: [CommandID: Outcome], replacingAll: Bool) {
@@ -86,14 +130,17 @@ struct CallTable<State: ReplicableState> {
         }
         for index in sent.indices { update(&sent[index]) }
         for index in provisional.indices { update(&provisional[index]) }
+        guard case (let batch, var calls)? = parked.take() else { return }
+        for index in calls.indices { update(&calls[index]) }
+        parked = (batch, calls)
     }
 
     /// Answers the batch in flight, which is now in the log.
-    mutating func commitBatch(in view: LogView) {
+    mutating func commitBatch(isFinal: Bool, in view: LogView) {
         for call in exchange(&sent, with: []) {
             // A merge would apply a refused command again, and it might then succeed.
             let isRefused: Bool = if case .failure? = call.outcome { true } else { false }
-            if view.lacksDisk || view.mayMerge && (isRefused || call.request.requiresPrimary) {
+            if !isFinal, view.lacksDisk || isRefused {
                 provisional.append(call)
             } else {
                 Self.answer(call)
@@ -124,6 +171,8 @@ struct CallTable<State: ReplicableState> {
         }
         provisional.removeAll(where: end)
         sent.removeAll(where: end)
+        parked?.calls.removeAll(where: end)
+        if parked?.calls.isEmpty == true { parked = nil }
         queued.removeAll(where: end)
     }
 

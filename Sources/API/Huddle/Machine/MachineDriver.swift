@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshSession
 import MeshWire
 
@@ -104,7 +105,7 @@ actor MachineDriver<State: ReplicableState> {
         return switch job {
         case .follow: true
         case .write:
-            view.epoch != nil && view.absence == nil && calls.hasReady(isPrimary: view.isPrimary)
+            view.epoch != nil && view.absence == nil && calls.hasReady(in: view)
         case .confirm: view.isPrimary && calls.hasProvisional
         case .expire: calls.count > 0
         case .rejoin: view.epoch != nil && view.absence != nil
@@ -125,12 +126,14 @@ actor MachineDriver<State: ReplicableState> {
         case .expire:
             await port.pause()
             let now: Instant = port.node.instant
-            let reason: String =
-                if view.lacksDisk { "no durable member was reached in time" } else if view.isPrimary
-                { "the room did not respond in time" } else {
-                    "the room's primary side was not reached in time"
-                }
-            calls.fail(with: .unresponsive(reason)) { $0.deadline <= now }
+            guard calls.hasOverdue(now: now) else { return }
+            var error: HuddleError = .unresponsive("the room did not respond in time")
+            if view.lacksDisk {
+                error = .unresponsive("no durable member was reached in time")
+            } else if !view.isPrimary {
+                error = HuddleError(.timedOut, await port.node.primaryShortage, hint: Node.waysOut)
+            }
+            calls.fail(with: error) { $0.deadline <= now }
         case .rejoin:
             do { try await port.node.joinSession(port.session) } catch {
                 if error.kind == .refused { stop(with: error) }
@@ -150,9 +153,15 @@ actor MachineDriver<State: ReplicableState> {
         if !view.isPrimary, let current = try? await port.view() { adopt(current) }
         guard isNeeded(.write), let batch = takeBatch() else { return }
         do {
-            try await append(batch)
-            written = CommandID(writer: batch.writer, number: batch.last)
-            calls.commitBatch(in: view)
+            guard try await append(batch) else {
+                // Its numbers stay reserved for the retry, which the log recognizes by them.
+                if written.writer == batch.commands.writer { replaceWriter() }
+                return calls.park(batch)
+            }
+            if written.writer == batch.commands.writer {
+                written = CommandID(writer: written.writer, number: batch.commands.last)
+            }
+            calls.commitBatch(isFinal: batch.isFinal, in: view)
             startJobs()
             await saveSnapshotIfDue()
         } catch {
@@ -162,13 +171,13 @@ actor MachineDriver<State: ReplicableState> {
         }
     }
 
-    private func takeBatch() -> CommandBatch? {
+    private func takeBatch() -> CallTable<State>.Batch? {
         guard !view.isPrimary || obstacle != nil else {
-            return calls.takeBatch(after: written, isPrimary: true) { _ in }
+            return calls.takeBatch(after: written, in: view) { _ in }
         }
         // Only a command that stays out of the log can be refused for certain without the primary side.
         var state: State = store.replica.state
-        return calls.takeBatch(after: written, isPrimary: view.isPrimary) {
+        return calls.takeBatch(after: written, in: view) {
             [error = obstacle?.error] command in
             var next: State = state
             _ = try next.apply(command)
@@ -184,26 +193,37 @@ actor MachineDriver<State: ReplicableState> {
     }
 
     /// Repeats a batch until the log has it, even if its callers have stopped waiting.
-    private func append(_ batch: CommandBatch) async throws(HuddleError) {
+    ///
+    /// Returns `false` if the batch is final, and the primary side was lost before it answered.
+    private func append(_ next: CallTable<State>.Batch) async throws(HuddleError) -> Bool {
+        let batch: CommandBatch = next.commands
         let start: LogView = view
-        var isUncertain: Bool = false
+        var isUncertain: Bool = written.writer != batch.writer
         while true {
+            var isAnswered: Bool = false
             do {
-                let answered: LogView = try await port.submit(.appendCommands(batch))
+                let answered: LogView = try await port.submit(
+                    .appendCommands(batch),
+                    terms: next.terms
+                )
+                isAnswered = true
                 adopt(answered)
                 recoverResults(from: answered)
             } catch {
                 if let current = try? await port.view() { adopt(current) }
+                if next.isFinal, error.kind == .suspended, !view.isPrimary { return false }
                 if isPermanent(error.refusal) {
                     var refusal: HuddleError = error
-                    refusal.mayTakeEffect = isUncertain || view.epoch != start.epoch
+                    refusal.mayTakeEffect =
+                        isUncertain || !next.isFinal && view.epoch != start.epoch
                     throw refusal
                 }
             }
-            guard failure == nil, written.writer == batch.writer,
+            guard failure == nil, next.isFinal || written.writer == batch.writer,
                 let writers = view.log.machine?.writers
             else { throw .resultUnknown }
-            if writers[batch.writer] >= batch.last { return }
+            // Another side may show a final batch that the primary side never had.
+            if writers[batch.writer] >= batch.last, isAnswered || !next.isFinal { return true }
             // After so many other commands, the room may no longer recognize a retry.
             if writers.mayHaveEvicted(batch.writer),
                 view.log.nextIndex > start.log.nextIndex + UInt64(MachineLimits.writers)

@@ -13,8 +13,8 @@ struct LogView: Sendable {
     let isPrimary: Bool
     /// Whether the session is stored, but this side would lose new commands in a crash.
     let lacksDisk: Bool
-    /// Whether a merge may reorder committed entries.
-    let mayMerge: Bool
+    /// Whether commands require the primary side unless their callers say otherwise.
+    let writesAreFinal: Bool
     /// Why the node is not a participant.
     let absence: GroupSessionError?
 
@@ -22,7 +22,7 @@ struct LogView: Sendable {
     func isSame(as other: LogView) -> Bool {
         log.head == other.log.head && log.machine == other.log.machine && epoch == other.epoch
             && isPrimary == other.isPrimary && lacksDisk == other.lacksDisk
-            && absence == other.absence
+            && absence == other.absence && writesAreFinal == other.writesAreFinal
     }
 }
 
@@ -54,8 +54,11 @@ struct MachinePort: Sendable {
     }
 
     /// Submits a command, and returns the view from just after its answer.
-    func submit(_ command: RoomCommand) async throws(HuddleError) -> LogView {
-        guard let view = try await node.logView(of: session, after: command) else {
+    func submit(
+        _ command: RoomCommand,
+        terms: WriteTerms = WriteTerms()
+    ) async throws(HuddleError) -> LogView {
+        guard let view = try await node.logView(of: session, after: command, terms: terms) else {
             throw await ending
         }
         return view
@@ -116,17 +119,18 @@ extension Node {
             epoch: view?.epoch,
             isPrimary: view?.isPrimary == true,
             lacksDisk: lacksDisk,
-            mayMerge: driver.engine.policy == .available,
+            writesAreFinal: writesAreFinal,
             absence: isJoined ? nil : registry[session].invalidation ?? .left
         )
     }
 
     fileprivate func logView(
         of session: SessionKey,
-        after command: RoomCommand
+        after command: RoomCommand,
+        terms: WriteTerms
     ) async throws(HuddleError) -> LogView? {
         // Consensus retries by itself, and callers have their own timeouts.
-        _ = try await submit(command, session: session, within: .seconds(86_400))
+        _ = try await submit(command, session: session, terms: terms, within: .seconds(86_400))
         return logView(of: session)
     }
 }

@@ -60,7 +60,8 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
     ///
     /// - Parameters:
     ///   - command: At most 16 KiB when encoded.
-    ///   - requiringPrimary: Whether to wait for the primary side of a partition, so that no merge changes the result.
+    ///   - mergeable: Whether any side of a partition takes the command; a merge then applies it again.
+    ///   - requiringPrimary: Whether to wait for the primary side even in an `available` room.
     ///   - timeout: How long to wait, such as for an election or the end of a partition.
     /// - Returns: What `apply` returned.
     /// - Throws: What `apply` threw, or a ``HuddleError``. The command was not applied, unless
@@ -68,6 +69,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
     @discardableResult
     public func submit(
         _ command: State.Command,
+        mergeable: Bool = false,
         requiringPrimary: Bool = false,
         within timeout: Duration = .seconds(20)
     ) async throws -> State.Output {
@@ -82,7 +84,9 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
             token: port.node.takeRequest(),
             command: decoded,
             payload: payload,
-            requiresPrimary: requiringPrimary,
+            terms: try await port.node.terms(
+                isFinal: requiringPrimary ? true : mergeable ? false : nil
+            ),
             deadline: port.node.instant + min(max(timeout, .zero), .seconds(1_000_000_000))
         )
         defer { withExtendedLifetime(self) {} }

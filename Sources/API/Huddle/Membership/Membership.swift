@@ -41,6 +41,7 @@ final class Membership {
     let notices: Broadcast<Notice> = Broadcast(capacity: 256)
     /// The running attempt to join the room's shared session.
     var sharedJoin: Task<Void, Never>?
+    var hasLeftAvailable: Bool = false
     var hasJoinedSharedSession: Bool = false
     /// The locks that are held or waited for.
     var locks: [RequestID: LockStatus] = [:]

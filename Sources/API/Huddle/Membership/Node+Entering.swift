@@ -26,7 +26,7 @@ extension Node {
     /// Throws `alreadyInRoom` if the node is in a room or is entering one.
     public func createRoom(
         named name: String,
-        policy: PartitionPolicy = .available
+        policy: PartitionPolicy = .majority
     ) async throws(HuddleError) -> Room {
         await waitForCleanup()
         try requireNoRoom()
@@ -41,21 +41,26 @@ extension Node {
 
     /// Returns to the room that was stored last; returns `nil` if there is none, or it has rejected this node.
     ///
-    /// If no member is in reach, the node continues alone and merges with the others later; in a
-    /// `majority` room it is suspended until then. Cancelling ends the attempt and keeps the stored
+    /// If no member is in reach, the node continues alone and merges with the others later; its writes
+    /// wait for the primary side as the policy says. Cancelling ends the attempt and keeps the stored
     /// room. Throws `roomFile` if the stored room cannot be read.
     public func resumeRoom() async throws(HuddleError) -> Room? {
         try await resumeRoom(at: [])
     }
 
     /// Resumes the last stored room, or the last with this name, and also looks for members at these addresses.
+    ///
+    /// `policy` becomes the room's policy if nobody has ever chosen one.
     package func resumeRoom(
         named name: String? = nil,
-        at addresses: [SocketAddress]
+        at addresses: [SocketAddress],
+        choosing policy: PartitionPolicy? = nil
     ) async throws(HuddleError) -> Room? {
         await waitForCleanup()
         try requireNoRoom()
-        guard let record = try storage.load(for: id, named: name) else { return nil }
+        guard var record = try storage.load(for: id, named: name) else { return nil }
+        record.policy = record.policy ?? policy?.inner
+        stay.hasLeftAvailable = storage.isOutdated && record.policy == nil
         if !addresses.isEmpty { dial(addresses) }
         return try await resume(record)
     }

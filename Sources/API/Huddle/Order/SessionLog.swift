@@ -8,8 +8,8 @@ public import MeshWire
 /// one is first, the same one everywhere. The newest 1,024 entries, at most 256 KiB of them, are kept for
 /// those who come later; a program that needs more keeps it, or hands it on (`provideState`).
 ///
-/// Two parts of a room that lost each other each go on with the sequence; once they meet, the one that
-/// wins stays, and the others hear that what they had since is rolled back.
+/// Only the primary side of a partition appends, unless an entry is mergeable. Once the sides meet, the sequence of
+/// the one that wins stays, and the others hear that what they had since is rolled back.
 public struct SessionLog: Sendable {
     let session: SessionKey
     let node: Node
@@ -23,18 +23,24 @@ public struct SessionLog: Sendable {
     ///
     /// The readers of ``changes()`` at this node see it at once as ``LogChange/pending(_:payload:)``.
     ///
-    /// - Parameter payload: The application's bytes, at most ``entryLimit``.
+    /// - Parameters:
+    ///   - payload: The application's bytes, at most ``entryLimit``.
+    ///   - mergeable: Whether any side of a partition takes the entry, although a merge may roll it back.
     /// - Returns: The entry with its place.
     /// - Throws: `tooLarge`; `notJoined` unless this node is a participant; `refused` if only the lead may
     ///   write or the room has no place; `tooFast` with 1,024 that wait; `suspended`; `timedOut` and
     ///   `cancelled`, where ``HuddleError/mayTakeEffect`` says whether it may still get its place.
     @discardableResult
-    public func append(_ payload: [UInt8]) async throws(HuddleError) -> LogEntry {
-        try await append(payload, on: node)
+    public func append(
+        _ payload: [UInt8],
+        mergeable: Bool = false
+    ) async throws(HuddleError) -> LogEntry {
+        try await append(payload, mergeable: mergeable, on: node)
     }
 
     private func append(
         _ payload: [UInt8],
+        mergeable: Bool,
         on node: isolated Node
     ) async throws(HuddleError) -> LogEntry {
         if session.id == .shared { await node.waitForSharedSession() }
@@ -61,7 +67,11 @@ public struct SessionLog: Sendable {
         hub.participation.pendingEntries.append((id, payload))
         hub.participation.log.send(.pending(id, payload: payload))
         do throws(HuddleError) {
-            let result: CommandResult = try await node.submit(command, session: session).result
+            let result: CommandResult = try await node.write(
+                command,
+                in: session,
+                isFinal: mergeable ? false : nil
+            ).result
             guard case .appended(let index, _) = result else {
                 throw HuddleError(.refused, "unexpected response from the room: \(result)")
             }

@@ -14,8 +14,7 @@ extension Session {
     /// The participant that all connected participants regard as being in charge.
     ///
     /// It is the ``lead``, or the longest-present participant while the lead is away, so a crashed
-    /// host is replaced within the room's failover time. Each side of a partition that takes
-    /// writes has its own host; a suspended side has none.
+    /// host is replaced within the room's failover time. Each side of a partition has its own host.
     public var host: Participant? {
         get async { await node.host(of: key).host }
     }
@@ -34,7 +33,7 @@ extension Session {
 
 extension Node {
     fileprivate func host(of session: SessionKey) -> HostChange {
-        guard stay.view?.suspension == nil, let state = state(of: session),
+        guard stay.view?.isRecovering != true, let state = state(of: session),
             let host = state.arbiter.flatMap(state.participant)
         else { return HostChange(host: nil, isLocal: false) }
         return HostChange(host: participant(host), isLocal: host.process == driver.engine.process)

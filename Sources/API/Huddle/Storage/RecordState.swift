@@ -6,30 +6,37 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// policy · 5 · format u8 (12) · [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
+/// genesis policy · 5 · format u8 (13) · hasPolicy u8 (· policy) ·
+/// [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
-/// have `4 · 1` in their place.
+/// have `4 · 1` in their place. Before format 13, the genesis policy was the room's policy.
 struct RecordState {
     /// The format of the record and of the room's database.
     ///
     /// A version refuses any later one, whose database it would take for damaged.
-    private static let format: UInt8 = 12
+    private static let format: UInt8 = 13
 
-    var policy: MeshConsensus.PartitionPolicy = .available
+    var genesisPolicy: MeshConsensus.PartitionPolicy = .available
+    /// `nil` if nobody has chosen one.
+    var policy: MeshConsensus.PartitionPolicy?
     var roster: Roster?
     /// Whether the node stores the room in a database, so that a missing one is damage.
     var isDurable: Bool = false
     var isEvicted: Bool = false
     /// What remains of the roster when the node is out of the room; no other member may know of them.
     var removals: [UInt8] = []
-    /// Whether it was read in an earlier format.
-    private(set) var isOutdated: Bool = false
+    /// The format in which it was read, or zero for one that has no number.
+    private var storedFormat: UInt8 = Self.format
+
+    var isOutdated: Bool { storedFormat < Self.format }
+    var predatesChosenPolicy: Bool { storedFormat < 13 }
 
     var encoded: [UInt8] {
         var writer: ByteWriter = ByteWriter()
-        policy.encode(into: &writer)
-        writer.write([5, Self.format])
+        genesisPolicy.encode(into: &writer)
+        writer.write([5, Self.format, policy == nil ? 0 : 1])
+        policy?.encode(into: &writer)
         guard !isEvicted else {
             return writer.bytes + [0xff] + removals
         }
@@ -39,13 +46,13 @@ struct RecordState {
 
 extension RecordState {
     init(_ room: StoredRoom, isDurable: Bool) {
-        self.init(
-            policy: room.record.policy ?? .available,
-            roster: room.record.roster,
-            isDurable: isDurable,
-            isEvicted: room.standing != .member,
-            removals: room.encodedRemovals
-        )
+        self.init()
+        genesisPolicy = room.record.genesisPolicy
+        policy = room.record.policy
+        roster = room.record.roster
+        self.isDurable = isDurable
+        isEvicted = room.standing != .member
+        removals = room.encodedRemovals
     }
 
     /// Returns the room of the file that has this state.
@@ -57,21 +64,27 @@ extension RecordState {
             policy: policy
         )
         record.roster = roster
+        record.genesisPolicy = genesisPolicy
         return isEvicted
             ? StoredRoom(former: record, encodedRemovals: removals) : StoredRoom(member: record)
     }
 
     init(decoding bytes: [UInt8]) throws(WireError) {
-        isOutdated = true
+        storedFormat = 0
         guard !bytes.isEmpty else { return }
         var reader: ByteReader = ByteReader(bytes.raw)
-        policy = try .init(reading: &reader)
+        genesisPolicy = try .init(reading: &reader)
+        // `available` was the default, so most of its rooms' owners never chose it.
+        policy = genesisPolicy.isMajority ? genesisPolicy : nil
         guard reader.remaining > 0 else { return }
         var tag: UInt8 = try reader.read()
         if tag == 4 || tag == 5 {
             let number: UInt8 = try reader.read()
             guard number <= Self.format else { throw .invalid(at: reader.offset - 1) }
-            isOutdated = number < Self.format
+            storedFormat = number
+            if !predatesChosenPolicy {
+                policy = try reader.readFlag() ? .init(reading: &reader) : nil
+            }
             guard reader.remaining > 0 else { return }
             tag = try reader.read()
         }

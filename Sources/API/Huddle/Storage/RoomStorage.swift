@@ -39,6 +39,8 @@ final class RoomStorage {
     /// Whether the loaded room may be an older copy than the one that this node last ran with.
     private(set) var mayBeRestored: Bool = false
 
+    /// Whether the loaded room's record was from before policies could be changed.
+    private(set) var isOutdated: Bool = false
     /// `nil` for a node without files.
     private let store: (any RoomFiles)?
     private let database: (any StateDatabase)?
@@ -336,6 +338,7 @@ final class RoomStorage {
                 let room: StoredRoom = state.room(in: file)
                 guard id != nil || room.standing != .left else { continue }
                 durableRoom = state.isDurable ? file.room : nil
+                isOutdated = state.predatesChosenPolicy
                 return room
             }
             // The room of that name may be one that cannot be read, and must not get a twin.

@@ -14,6 +14,7 @@ extension Node {
         of key: String,
         to value: [UInt8],
         if expected: Values.Expectation,
+        mergeable: Bool = false,
         completion: @escaping @Sendable (Result<Revision, ValueError>) -> Void
     ) -> Bool {
         guard isInSharedSession else { return false }
@@ -23,7 +24,8 @@ extension Node {
         }
         driver.addWaiter(waiter, for: request, timeout: Self.writeTimeout)
         let command: RoomCommand = Values.command(setting: key, to: value, if: expected)
-        handle(.submit(request, command, session: .shared, level: .majority))
+        let terms: WriteTerms = WriteTerms(isFinal: mergeable ? false : nil)
+        handle(.submit(request, command, session: .shared, level: .majority, terms: terms))
         return true
     }
 

@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshSession
 import MeshWire
 
@@ -13,11 +14,12 @@ struct ValueImporter {
     let entries: [(key: String, value: [UInt8])]
     /// Whether the session's other lasting values are deleted.
     let isReplacing: Bool
+    let isFinal: Bool
 
     /// Returns the import's revision, and the number of values that it has deleted.
     func run() async throws(ValueError) -> (revision: Revision, deleted: Int) {
         if isReplacing {
-            do { try await values.node.catchUp() } catch { throw .failed(error) }
+            do { try await values.node.catchUp(isFinal: isFinal) } catch { throw .failed(error) }
         }
         let doomed: ValueTable = isReplacing ? await values.table ?? ValueTable() : ValueTable()
         let byteCount: Int = entries.reduce(0) {
@@ -34,7 +36,10 @@ struct ValueImporter {
             .filter { !$0.value.isEphemeral && !kept.contains(Array($0.key.utf8)) }
             .map { ValueEdit(key: $0.key, value: nil) }
         return (
-            try await values.write(.edit(deletions + entries.map(ValueEdit.init))), deletions.count
+            try await values.write(
+                .edit(deletions + entries.map(ValueEdit.init)),
+                isFinal: isFinal
+            ), deletions.count
         )
     }
 
@@ -42,7 +47,10 @@ struct ValueImporter {
         let number: UInt64 = values.node.takeRequest()
         var deleted: Int = doomed.count - doomed.totals.ephemeralCount
         var partCount: UInt32 = 0
-        _ = try await values.write(.importValues(number, .begin(isReplacing: isReplacing)))
+        _ = try await values.write(
+            .importValues(number, .begin(isReplacing: isReplacing)),
+            isFinal: isFinal
+        )
         var rest: ArraySlice<(key: String, value: [UInt8])> = entries[...]
         while !rest.isEmpty {
             var edits: [ValueEdit] = []
@@ -64,10 +72,14 @@ struct ValueImporter {
     private func submit(_ step: ImportStep, of number: UInt64) async throws(ValueError) -> Revision
     {
         do {
-            return try await values.write(.importValues(number, step))
+            return try await values.write(.importValues(number, step), isFinal: isFinal)
         } catch {
             // If this fails too, the next import or the end of the participation does it.
-            Task { [values] in try? await values.write(.importValues(number, .cancel)) }
+            Task { [values, isFinal] in
+                let cancel: RoomCommand = .importValues(number, .cancel)
+                let terms: WriteTerms = WriteTerms(isFinal: isFinal)
+                _ = try? await values.node.submit(cancel, session: values.session, terms: terms)
+            }
             guard case .failed(let failure) = error else { throw error }
             let isCommit: Bool = if case .commit = step { true } else { false }
             if failure.refusal == .stale {

@@ -25,13 +25,15 @@ public struct Values: Sendable {
     /// Writes a value, and answers with its revision.
     ///
     /// Throws ``ValueError/conflict(current:)``, having changed nothing, if the value is not as `expected`.
+    /// With `mergeable`, any side of a partition takes the write, and `expected` holds only on that side.
     @discardableResult
     public func set(
         _ key: String,
         to value: [UInt8],
-        if expected: Expectation = .anything
+        if expected: Expectation = .anything,
+        mergeable: Bool = false
     ) async throws(ValueError) -> Revision {
-        try await write(Self.command(setting: key, to: value, if: expected))
+        try await write(Self.command(setting: key, to: value, if: expected), mergeable: mergeable)
     }
 
     static func command(
@@ -44,32 +46,46 @@ public struct Values: Sendable {
             : .compareAndSet(key: key, expected: expected.inner, value: value)
     }
 
-    /// Deletes a value if it is as `expected`.
-    public func delete(_ key: String, if expected: Expectation = .anything) async throws(ValueError)
-    {
-        _ = try await write(.delete(key: key, expected: expected.inner))
+    /// Deletes a value if it is as `expected`; with `mergeable`, any side of a partition does.
+    public func delete(
+        _ key: String,
+        if expected: Expectation = .anything,
+        mergeable: Bool = false
+    ) async throws(ValueError) {
+        _ = try await write(.delete(key: key, expected: expected.inner), mergeable: mergeable)
     }
 
     /// Writes all of the values or none; `isReplacing` deletes the session's other lasting values.
     package func `import`(
         _ entries: [(key: String, value: [UInt8])],
-        isReplacing: Bool
+        isReplacing: Bool,
+        mergeable: Bool = false
     ) async throws(ValueError) -> (revision: Revision, deleted: Int) {
-        try await ValueImporter(values: self, entries: entries, isReplacing: isReplacing).run()
+        // All parts must be of one kind, even if the policy changes meanwhile.
+        let isFinal: Bool = mergeable ? false : await node.writesAreFinal
+        return try await ValueImporter(
+            values: self,
+            entries: entries,
+            isReplacing: isReplacing,
+            isFinal: isFinal
+        ).run()
     }
 
     /// Deletes whatever value there is; `false`, having changed nothing, if there is none.
-    package func deletePresent(_ key: String) async throws(ValueError) -> Bool {
+    package func deletePresent(
+        _ key: String,
+        mergeable: Bool = false
+    ) async throws(ValueError) -> Bool {
         while true {
             let present: Value?
             do {
-                present = try await current(key)
+                present = try await current(key, mergeable: mergeable)
             } catch {
                 throw .failed(error)
             }
             guard let present else { return false }
             do throws(ValueError) {
-                try await delete(key, if: .revision(present.revision))
+                try await delete(key, if: .revision(present.revision), mergeable: mergeable)
                 return true
             } catch {
                 // Somebody wrote in between: look again. Each round is somebody else's success.
@@ -87,8 +103,13 @@ public struct Values: Sendable {
 
     /// The value of a key, no older than this call (linearizable).
     public func current(_ key: String) async throws(HuddleError) -> Value? {
+        try await current(key, mergeable: false)
+    }
+
+    /// The same before a write; a mergeable one needs only this side's latest value.
+    package func current(_ key: String, mergeable: Bool) async throws(HuddleError) -> Value? {
         try await node.act(in: session.membership) { node throws(HuddleError) in
-            try await node.catchUp()
+            try await node.catchUp(isFinal: mergeable ? false : nil)
             try node.require(session.membership)
             return node.state(of: session)?.values[key].flatMap(Value.init)
         }
@@ -154,9 +175,14 @@ public struct Values: Sendable {
         get async { await node.state(of: session)?.values }
     }
 
-    func write(_ command: RoomCommand) async throws(ValueError) -> Revision {
+    private func write(_ command: RoomCommand, mergeable: Bool) async throws(ValueError) -> Revision
+    {
+        try await write(command, isFinal: mergeable ? false : nil)
+    }
+
+    func write(_ command: RoomCommand, isFinal: Bool?) async throws(ValueError) -> Revision {
         do {
-            return Revision(try await node.submit(command, session: session).position)
+            return Revision(try await node.write(command, in: session, isFinal: isFinal).position)
         } catch {
             throw ValueError(error)
         }

@@ -8,7 +8,7 @@ struct RecipientList: Sendable {
     let directory: MemberDirectory
     /// The nodes in the files' session, without programs, which fetch files only for others.
     private let participants: [NodeID]
-    /// The peers with a connection while the room is suspended and so expires nobody.
+    /// The peers with a connection while the node has no view after a restart, and so expires nobody.
     private let connected: [NodeID]?
 
     init(in session: Session?, of node: Node, directory: MemberDirectory) async {
@@ -17,7 +17,7 @@ struct RecipientList: Sendable {
         participants =
             await session?.participants.map(\.node).filter { !programs.contains($0) } ?? []
         connected =
-            await node.room?.view?.suspension == nil
+            await node.room?.view?.leader != nil
             ? nil : await node.status.links.map(\.process.nodeID)
     }
 

@@ -10,14 +10,8 @@ struct Candidate: Sendable {
         case abandon
         /// Abandon for lack of a quorum.
         case backOff
-        /// Abandon, because all that can be reached have promised and are still too few.
-        case tooFew
-        /// Abandon, because a voter has compacted entries that this process lacks, and so must lead itself.
-        case tooFarBehind
         /// Abandon, because a member still hears the leader.
         case yield
-        /// A later primary view goes on without this process.
-        case rejoin(via: ProcessID)
         /// The view's entry is in the log.
         case lead(Message.Install)
     }
@@ -38,8 +32,6 @@ struct Candidate: Sendable {
     private var prevotes: [UInt64] = []
     /// The entries that the best promiser has and this process lacks.
     private var fetched: Log?
-    /// The promisers whose logs could not be fetched.
-    private var unusableSources: [ProcessID] = []
     private var tries: Int = 0
     /// The merge that is being planned, its pages so far, and the branches that the view continues.
     private var merge: (job: MergeJob, pages: Log, parents: [Epoch])?
@@ -89,8 +81,6 @@ struct Candidate: Sendable {
             || status.prefersQuorum && vote.lastView != .zero
         {
             return .yield
-        } else if proposal.needsMajority(context), vote.lastView > context.log.epoch {
-            return .rejoin(via: process)
         } else {
             // The voter is in another view, so one of the two was dropped.
             proposal.removeMembers { $0 == process }
@@ -108,10 +98,8 @@ struct Candidate: Sendable {
                 && !isSilent($0, for: Timeout.prevote, context)
         }
         let members: [ProcessID] = awaited.filter { !proposal.outside.contains($0) }
-        let needsQuorum: Bool =
-            proposal.force == .none && (context.log.needsMajority || prefersQuorum)
         let mayForm: Bool =
-            !needsQuorum || Quorum.isPossible(with: prevotes, or: proposal.outside, context)
+            !prefersQuorum || Quorum.isPossible(with: prevotes, or: proposal.outside, context)
         if mayForm, members.isEmpty {
             proposal.removeMembers { $0 != context.me && !prevotes.contains($0.tag) }
             return .prepare
@@ -165,7 +153,7 @@ struct Candidate: Sendable {
         if !isVeto {
             guard tries < Self.tryLimit else { return .abandon }
             pause = pauseAfterRejection(&context)
-        } else if proposal.force == .primary, tries < Self.tryLimit {
+        } else if proposal.isAdoption, tries < Self.tryLimit {
             // The member may not have noticed that its leader is gone.
             pause = Timeout.vetoedAdoption
         } else if proposal.reason == .suspicion {
@@ -188,25 +176,11 @@ struct Candidate: Sendable {
             let isDistant: Bool = proposal.outside.contains($0) || !context.hasRoute(to: $0)
             return isSilent($0, for: isDistant ? Timeout.outsidePromise : timeout, context)
         }
-        let quorum: [UInt64]? = proposal.quorum(context)
-        if missing.allSatisfy({
-            proposal.outside.contains($0) && silent.contains($0)
-                || quorum != nil && !proposal.awaits($0)
-        }) {
-            guard context.log.isPromiseStored else { return .wait }
-            if let quorum { return chooseLog(of: quorum, &context) }
-            // The quorum needs a voter that was left out for its log, and that voter can lead.
-            guard unusableSources.isEmpty else { return .tooFarBehind }
-            return missing.contains(where: context.peers.isReachable) ? .backOff : .tooFew
+        if missing.allSatisfy({ proposal.outside.contains($0) && silent.contains($0) }) {
+            return context.log.isPromiseStored ? chooseLog(&context) : .wait
         }
         let dropped: [ProcessID] = silent.filter { !proposal.outside.contains($0) }
-        if !dropped.isEmpty {
-            guard proposal.endsWithQuorum(context) else {
-                return retry(without: dropped.map(\.tag))
-            }
-            proposal.demote(dropped)
-            return collectPromises(&context)
-        }
+        if !dropped.isEmpty { return retry(without: dropped.map(\.tag)) }
         guard takeResend(context) else { return .wait }
         let prepare: Message.Prepare = .init(tags: asked.map(\.tag).sorted(), proof: proposal.proof)
         for process in missing { context.send(.prepare(prepare), to: process, epoch: epoch) }
@@ -234,30 +208,12 @@ struct Candidate: Sendable {
         return fetch(from: source, &context)
     }
 
-    /// Handles a source whose log does not continue this one.
-    ///
-    /// With a quorum, its log replaces the uncommitted entries here. Otherwise it is another branch.
-    mutating func diverge(from source: ProcessID, _ context: inout Context) -> Step {
-        guard proposal.endsWithQuorum(context),
-            let start = context.log.chain.empty(at: context.log.commit), fetched?.base != start.base
-        else {
-            // A source that was left out is asked again only if the quorum needs it.
-            if proposal.endsWithQuorum(context), unusableSources.contains(source) {
-                return .tooFarBehind
-            }
-            unusableSources.append(source)
-            return retry(without: [source.tag])
-        }
-        fetched = start
-        let isComplete: Bool = proposal.promises[source.tag]?.head == start.base
-        return isComplete ? finish(&context) : fetch(from: source, &context)
-    }
+    /// Leaves out a source whose log does not continue this one; its branch merges later.
+    mutating func diverge(from source: ProcessID) -> Step { retry(without: [source.tag]) }
 
-    private mutating func chooseLog(of quorum: [UInt64], _ context: inout Context) -> Step {
-        let endsWithQuorum: Bool = proposal.endsWithQuorum(context)
-        if endsWithQuorum { proposal.restrict(to: quorum, view: context.view) }
-        // A leader has the longest log of its branch, but another may have led the only one since.
-        guard endsWithQuorum || proposal.isTakeover else { return finish(&context) }
+    private mutating func chooseLog(_ context: inout Context) -> Step {
+        // A leader has the longest log of its branch.
+        guard proposal.isTakeover else { return finish(&context) }
         var best: (tag: UInt64, view: Epoch, head: UInt64) = (
             context.me.tag, context.log.epoch, context.log.head
         )
@@ -269,7 +225,7 @@ struct Candidate: Sendable {
             let source = proposal.asked.first(where: { $0.tag == best.tag })
         else { return finish(&context) }
         enter(.fetching(from: source), now: context.now)
-        guard best.head > context.log.head else { return diverge(from: source, &context) }
+        guard best.head > context.log.head else { return diverge(from: source) }
         fetched = context.log.chain.empty(at: context.log.head)
         return fetch(from: source, &context)
     }
@@ -292,20 +248,14 @@ struct Candidate: Sendable {
             return retry(without: [])
         }
         let (parents, foreign): ([Epoch], [UInt64]) =
-            proposal.endsWithQuorum(context)
-            ? ([], []) : proposal.branches(fetched: fetched, context)
+            proposal.branches(fetched: fetched, context)
         guard foreign.isEmpty else { return retry(without: foreign) }
         guard let branch = proposal.branch else {
-            return proposal.write(epoch, fetched: fetched, parents: parents, &context).map(
-                Step.lead
-            )
-                ?? .backOff
+            return .lead(proposal.write(epoch, fetched: fetched, parents: parents, &context))
         }
         // The plan starts from the state after the view, whose place in the log depends on the plan.
         var trial: Context = context
-        guard proposal.write(epoch, fetched: nil, parents: parents, &trial) != nil else {
-            return .backOff
-        }
+        _ = proposal.write(epoch, fetched: nil, parents: parents, &trial)
         let pages: Log = Log(base: context.log.chain.headPosition, hash: context.log.chain.headHash)
         merge = (BranchMerger(trial.log).merge(branch), pages, parents)
         enter(.planning, now: context.now)
@@ -331,9 +281,7 @@ struct Candidate: Sendable {
         else { return .abandon }
         var next: Context = context
         next.log.append(contentsOf: pages)
-        guard var install = proposal.write(epoch, fetched: nil, parents: parents, &next) else {
-            return .backOff
-        }
+        var install: Message.Install = proposal.write(epoch, fetched: nil, parents: parents, &next)
         let entry: Entry = Entry(
             position: Position(epoch: epoch, index: next.log.head + 1),
             body: .merge(record)

@@ -9,9 +9,6 @@ struct Election: Sendable {
         /// This process promised another's epoch, so a lower view cannot take it in.
         case stopInstalling
         case abandoned
-        /// A campaign with the same processes would fail again, and must not start before this time.
-        case foundTooFew(pauseUntil: Instant)
-        case rejoin(via: ProcessID)
         case lead(Message.Install, Proposal)
     }
 
@@ -173,7 +170,7 @@ struct Election: Sendable {
             step = candidate?.receiveReject(isVeto: isVeto, from: process, &context)
         case .entries(let batch): step = candidate?.receive(batch, from: process, &context)
         // A snapshot is offered if the promiser's log does not continue this one.
-        case .offer: step = candidate?.diverge(from: process, &context)
+        case .offer: step = candidate?.diverge(from: process)
         default: break
         }
         return run(step, &context)
@@ -190,23 +187,13 @@ struct Election: Sendable {
         case .abandon:
             cancel()
             return [.abandoned]
-        case .tooFew: return run(.backOff, &context) + [.foundTooFew(pauseUntil: context.now)]
         case .backOff:
             failures = min(failures + 1, 5)
             (candidate, campaignAt) = (nil, context.now + Timeout.electionBackOff * (1 << failures))
             return [.abandoned]
-        case .tooFarBehind:
-            // The voters wait for this view first, and then need time for an election of their own.
-            let end: Instant =
-                max(installDeadline(context), context.now) + Timeout.slowVote
-                + context.timeout(.rejoin)
-            candidate = nil
-            campaignAt = end
-            return [.abandoned, .foundTooFew(pauseUntil: end)]
         case .yield:
             (candidate, campaignAt) = (nil, context.now + Timeout.deniedPrevote)
             return []
-        case .rejoin(let process): return [.rejoin(via: process)]
         case .lead(let install): return candidate.map { [.lead(install, $0.proposal)] } ?? []
         }
     }
@@ -215,11 +202,7 @@ struct Election: Sendable {
 
     private mutating func vote(on inbound: Inbound, _ status: Status, _ context: inout Context) {
         let process: ProcessID = inbound.sender
-        // A view that a learner promised and never installed may list it, and then needs its vote.
-        let isVoter: Bool =
-            context.role != .joining
-            || context.log.policy.isMajority && context.log.promised != .zero
-                && context.now >= installDeadline(context)
+        let isVoter: Bool = context.role != .joining
         // A leader asks when its view cannot commit, and its followers must not hold it there.
         let isGranted: Bool = isVoter && (!status.hasLiveLeader || process == context.view?.leader)
         if isGranted {
@@ -252,7 +235,7 @@ struct Election: Sendable {
         }
         // A learner's log can be ahead of its promise, and epochs must not fall along a log.
         let highest: Epoch = max(promised, context.log.epoch)
-        let isOutdated: Bool = !context.log.policy.mayPromise(epoch, promised: highest)
+        let isOutdated: Bool = epoch <= highest
         let hasConsent: Bool =
             process.tag == context.log.epoch.proposer || prepare.proof.contains(context.log.epoch)
         guard !isOutdated, hasConsent || !status.hasLiveLeader else {
@@ -280,8 +263,7 @@ struct Election: Sendable {
         guard epoch.proposer == process.tag, install.entry.position == start,
             start.index < Log.indexLimit, let view = install.view,
             view.startHash == install.previousHash,
-            view.contains(context.me) || view.departed.contains(context.me)
-                || context.log.policy.isMajority,
+            view.contains(context.me) || view.departed.contains(context.me),
             install.merge == nil
                 || install.mergeRecord != nil
                     && install.merge?.position == Position(epoch: epoch, index: start.index + 1)

@@ -5,28 +5,17 @@ struct Proposal: Sendable {
     /// Why the view is formed: the leader is silent, changes its view, leaves, or has met another branch.
     enum Reason: Sendable { case suspicion, change, handover, merge }
 
-    /// What overrules the quorum rule.
-    enum Force: Sendable {
-        case none
-        /// A timeout lets this part go on as a branch.
-        case survivor
-        /// Another primary history exists, so this one becomes a branch that can be merged.
-        case fork
-        /// A person declares this part to be the room.
-        case primary
-    }
-
     let reason: Reason
-    let force: Force
+    /// Whether the view is primary without a quorum, because the other voters are gone for good.
+    let isAdoption: Bool
     /// The views whose leaders consent.
     let proof: [Epoch]
     private(set) var members: [Member]
-    /// Processes that vote without joining: those that leave, and the other voters of required views.
+    /// The processes that leave, and so vote without joining.
     private(set) var outside: [ProcessID]
     private(set) var promises: TagMap<Message.Promise> = TagMap()
     /// The promisers that may have forgotten something.
     private var stale: [UInt64] = []
-    private let leavers: [ProcessID]
     /// Processes that are out for good with this view.
     private let departed: [ProcessID]
     /// The losing branch that the view merges.
@@ -39,12 +28,15 @@ struct Proposal: Sendable {
         departed: [ProcessID] = [],
         proof: [Epoch] = [],
         branch: HandedBranch? = nil,
-        force: Force = .none,
-        _ context: Context
+        isAdoption: Bool = false
     ) {
-        (self.reason, self.members, self.leavers, outside) = (reason, members, leavers, leavers)
-        (self.departed, self.proof, self.branch, self.force) = (departed, proof, branch, force)
-        if needsMajority(context) { invite(context.log.required, context) }
+        self.reason = reason
+        self.members = members
+        outside = leavers
+        self.departed = departed
+        self.proof = proof
+        self.branch = branch
+        self.isAdoption = isAdoption
     }
 
     /// All processes that are asked.
@@ -52,27 +44,11 @@ struct Proposal: Sendable {
     /// Whether the proposer did not lead the last view, and so may lack some of its entries.
     var isTakeover: Bool { reason == .suspicion || reason == .handover }
 
-    func needsMajority(_ context: Context) -> Bool { context.log.needsMajority && force == .none }
-
-    /// Returns whether a quorum of promises is enough; a merge waits for all, as without a majority rule.
-    func endsWithQuorum(_ context: Context) -> Bool { needsMajority(context) && reason != .merge }
-
-    /// Returns whether a promise is awaited even after a quorum has answered.
-    func awaits(_ process: ProcessID) -> Bool {
-        leavers.contains(process) || !outside.contains(process)
-    }
-
     mutating func removeMembers(where isRemoved: (ProcessID) -> Bool) {
         members.removeAll { isRemoved($0.process) }
     }
 
     mutating func removeOutsider(_ process: ProcessID) { outside.removeAll { $0 == process } }
-
-    /// Leaves silent members out of the view; a late promise of theirs still counts.
-    mutating func demote(_ silent: [ProcessID]) {
-        removeMembers(where: silent.contains)
-        outside += silent
-    }
 
     /// Forgets the promises of an earlier epoch.
     mutating func restart(_ context: Context) {
@@ -85,39 +61,6 @@ struct Proposal: Sendable {
         if context.peers[process.tag]?.isStale == true, !stale.contains(process.tag) {
             stale.append(process.tag)
         }
-        if endsWithQuorum(context) { invite(promise.required, context) }
-    }
-
-    /// Returns the promisers that count, or `nil` if the view may not be formed yet.
-    ///
-    /// A promiser whose own requirements are unmet can be left out: had such a view committed, one of
-    /// those that count would have installed it.
-    func quorum(_ context: Context) -> [UInt64]? {
-        guard needsMajority(context) else { return promises.tags }
-        // A forced branch has no vote, unless it is being merged.
-        let tags: [UInt64] = promises.tags.filter {
-            reason == .merge || promises[$0]?.isForced == false
-        }
-        if isQuorum(tags, context) { return tags }
-        let satisfied: [UInt64] = tags.filter {
-            isMet(promises[$0]?.required.united(promisedBy: tags) ?? [], by: tags, context)
-        }
-        return satisfied.contains(context.me.tag) && isQuorum(satisfied, context) ? satisfied : nil
-    }
-
-    /// Drops the promisers that do not count, and makes members of the outsiders that do and stay.
-    mutating func restrict(to quorum: [UInt64], view: View?) {
-        for tag in promises.tags where !quorum.contains(tag) {
-            promises[tag] = nil
-            removeMembers { $0.tag == tag }
-        }
-        for process in outside where !leavers.contains(process) && !departed.contains(process) {
-            guard let ability = promises[process.tag]?.ability, members.count < Limits.members
-            else { continue }
-            let known: Member? = view?.member(tag: process.tag)
-            members.append(known ?? Member(process: process, ability: ability, joined: .zero))
-        }
-        outside = outside.filter { process in !members.contains { $0.process == process } }
     }
 
     /// Sorts out the promisers whose logs differ from this one, once `fetched` is added to it.
@@ -126,9 +69,16 @@ struct Proposal: Sendable {
     /// that none of its entries is lost.
     func branches(fetched: Log?, _ context: Context) -> (parents: [Epoch], foreign: [UInt64]) {
         let history: Lineage = BranchMerger(context.log).history(with: fetched)
+        let mark: PrimaryMark = context.log.primaryMark(with: fetched)
         var result: (parents: [Epoch], foreign: [UInt64]) = ([], [])
         for (tag, promise) in zip(promises.tags, promises.values)
         where tag != context.me.tag && promise.lastView != .zero {
+            let isMember: Bool = !outside.contains { $0.tag == tag }
+            // It may be the last to hold an entry that a primary view has committed.
+            if isMember, promise.primary.isAhead(of: mark) {
+                result.foreign.append(tag)
+                continue
+            }
             let index: UInt64 = promise.head.index
             let log: Log = (index > context.log.head ? fetched : nil) ?? context.log.chain
             // Below the log's base, only the history can tell where a non-member belongs.
@@ -138,38 +88,42 @@ struct Proposal: Sendable {
             if isPrefix { continue }
             if history.covers(promise.head) || branch?.history.covers(promise.head) == true {
                 result.parents.append(promise.lastView)
-            } else if !outside.contains(where: { $0.tag == tag }) {
+            } else if isMember {
                 result.foreign.append(tag)
             }
         }
         return result
     }
 
-    /// Appends the fetched entries and the view's entry, or returns `nil` if it lacks a needed majority.
+    /// Appends the fetched entries and the view's entry.
     func write(
         _ epoch: Epoch,
         fetched: Log?,
         parents: [Epoch],
         _ context: inout Context
-    ) -> Message.Install? {
+    ) -> Message.Install {
         var required: [PrimaryConfiguration] =
-            force == .primary ? [] : required(by: promises.tags, context)
+            isAdoption ? [] : required(by: promises.tags, context)
         let excess: Int = required.count - (ConsensusLimits.requiredConfigurations - 1)
         // The committed configuration comes first, and stays.
         if excess > 0 { required.removeSubrange(1...excess) }
+        let mark: PrimaryMark = context.log.primaryMark(with: fetched)
+        // A process that leaves takes its log along, so its vote counts only if it has nothing more.
+        let voters: [UInt64] = promises.tags.filter {
+            promises[$0]?.primary.isAhead(of: mark) == false
+        }
         let servers: ServerElection = electServers(after: required.last, context)
         let isPrimary: Bool =
-            force != .fork && servers.hasQuorum
+            servers.hasQuorum
             && (members.contains(where: \.process.isDurable)
                 || !required.contains(where: \.isDurable))
-            && isMet(required, by: promises.tags, context)
-        guard isPrimary || !needsMajority(context) else { return nil }
+            && Quorum.isMet(required, by: voters, stale: stale, or: outside, context)
         if let fetched { context.log.replace(after: fetched.base.index, with: fetched.entries) }
         let old: View? = context.view
         let start: Position = Position(epoch: epoch, index: context.log.head + 1)
         // All views after a person's decision are marked too.
         let isOverruled: Bool =
-            force == .primary || old?.primary == true && old?.forced == true
+            isAdoption || old?.primary == true && old?.forced == true
             || required.contains(where: \.isForced)
         let seniority: Seniority = Seniority(after: old)
         let ranked: [Member] = seniority.ranked(rankedMembers(joining: start))
@@ -186,7 +140,7 @@ struct Proposal: Sendable {
             start: start,
             startHash: context.log.chain.headHash,
             primary: isPrimary,
-            forced: isOverruled || context.log.policy.isMajority && !isPrimary
+            forced: isOverruled
         )
         let install: Message.Install = Message.Install(
             previous: context.log.chain.headPosition,
@@ -215,8 +169,13 @@ struct Proposal: Sendable {
     private func rankedMembers(joining start: Position) -> [Member] {
         members.map { member in
             let ability: UInt8 = promises[member.process.tag]?.ability ?? 0
-            return member.joined != .zero
-                ? member : Member(process: member.process, ability: ability, joined: start)
+            guard member.joined != .zero else {
+                return Member(process: member.process, ability: ability, joined: start)
+            }
+            // A sleep changes a member's ability, but it is a server for as long as its process runs.
+            var current: Member = member
+            if max(ability, member.ability) < Member.serverAbility { current.ability = ability }
+            return current
         }.sorted(by: Member.outranks)
     }
 
@@ -228,23 +187,6 @@ struct Proposal: Sendable {
                 && !members.contains { $0.process == old }
         }
     }
-
-    private mutating func invite(_ required: [PrimaryConfiguration], _ context: Context) {
-        let known: [ProcessID] = asked
-        outside += Quorum.voters(of: required, context).filter { !known.contains($0) }
-    }
-
-    private func isQuorum(_ tags: [UInt64], _ context: Context) -> Bool {
-        let required: [PrimaryConfiguration] = required(by: tags, context)
-        return required.count < ConsensusLimits.requiredConfigurations
-            && isMet(required, by: tags, context)
-    }
-
-    private func isMet(
-        _ required: [PrimaryConfiguration],
-        by tags: [UInt64],
-        _ context: Context
-    ) -> Bool { Quorum.isMet(required, by: tags, stale: stale, or: outside, context) }
 
     /// Returns what these promisers require together.
     ///
@@ -258,13 +200,13 @@ struct Proposal: Sendable {
 }
 
 extension Proposal {
-    /// The same view under a server, whose leader is none and so consents.
-    init(takeoverOf view: View, _ context: Context) {
-        self.init(.handover, members: view.members, proof: [view.epoch], context)
+    /// The same members under this process, which only changes who leads them and in which order.
+    init(takeoverOf view: View) {
+        self.init(.handover, members: view.members, proof: [view.epoch])
     }
 
     /// The view that follows `view` without its leader, which leaves.
-    init(handoverOf view: View, by leader: ProcessID, _ context: Context) {
+    init(handoverOf view: View, by leader: ProcessID) {
         let (rest, gone): ([Member], [ProcessID]) = (
             view.members.filter { $0.process != leader }, [leader]
         )
@@ -273,8 +215,7 @@ extension Proposal {
             members: rest,
             leavers: gone,
             departed: gone,
-            proof: [view.epoch],
-            context
+            proof: [view.epoch]
         )
     }
 }
@@ -287,7 +228,7 @@ extension Message.Promise {
             head: context.log.chain.headPosition,
             headHash: context.log.chain.headHash,
             ability: context.ability,
-            isForced: context.log.isForcedBranch,
+            primary: context.log.primaryMark(),
             required: context.log.required
         )
     }

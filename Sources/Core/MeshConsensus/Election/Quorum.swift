@@ -71,18 +71,4 @@ enum Quorum {
         let needed: Int = max(lacking.count / 2 + 1, isStale ? min(have + 1, lacking.count) : 0)
         return .suspended(have: have, need: needed)
     }
-
-    /// Returns a process for each other voter of these configurations.
-    static func voters(of required: [PrimaryConfiguration], _ context: Context) -> [ProcessID] {
-        // Of the processes with one store, only a reachable one can be alive.
-        let known: [ProcessID] =
-            context.peers.all.filter(\.isReachable).map(\.process)
-            + (context.view?.members ?? []).map(\.process) + context.peers.all.map(\.process)
-        var voters: [ProcessID] = []
-        for voter in required.flatMap(\.tags) where voter != context.me.voter {
-            guard let process = known.first(where: { $0.voter == voter }) else { continue }
-            if !voters.contains(process) { voters.append(process) }
-        }
-        return voters
-    }
 }

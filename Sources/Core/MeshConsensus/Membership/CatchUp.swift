@@ -9,9 +9,7 @@ struct CatchUp: Sendable {
     enum Action {
         case cancel
         /// The source lacks entries that may be committed here, so only a merge can unite the two.
-        ///
-        /// `isFork` means that both histories were primary, which takes a disk that has lost writes.
-        case diverge(isFork: Bool)
+        case diverge
         case redirect(to: ProcessID)
         case refused(JoinRefusal)
         /// What the source offers belongs to another room.
@@ -38,7 +36,6 @@ struct CatchUp: Sendable {
     private var isStateLarge: Bool = false
     private var staged: Log?
     private var stagedBase: Replica?
-    private var namesCheckpoints: Bool = true
     private var resendAt: Instant
     private var progressAt: Instant
     /// When data last arrived from the source, which may be part of an entry that is still incomplete.
@@ -106,10 +103,10 @@ struct CatchUp: Sendable {
                 guard let command = batch.entries[index].command else { continue }
                 batch.entries[index].isVerified = context.log.verifier.isGenuine(command)
             }
-            return receive(batch, inbound, &context)
+            return receive(batch, &context)
         case .chunk, .page:
             guard let replica = receivePart(inbound.message, &context) else { return [] }
-            guard let target else { return learn(replica, inbound, keeping: protected, &context) }
+            guard let target else { return learn(replica, keeping: protected, &context) }
             let epoch: Epoch = target.entry.position.epoch
             if replica.applied.epoch == epoch, replica.view?.epoch == epoch {
                 return [.switchState(to: replica, target, leader: source)]
@@ -124,17 +121,7 @@ struct CatchUp: Sendable {
             guard genesis == context.log.genesis, phase == .asking else { return [] }
             progressAt = context.now
             let applied: UInt64 = context.log.replica.applied.index
-            if target == nil, index < max(applied, protected.index) {
-                // The leader of an earlier view lacks entries because it is behind, which is no reason for a branch.
-                guard mayOverwriteLog(inbound, context) else { return [decline(inbound)] }
-                guard protected == .zero, isInOneHistory(with: inbound, context) else {
-                    return [.diverge(isFork: holdsAllCommitted(inbound, context))]
-                }
-                // The offer may answer a request from before the last entries were applied. A source that
-                // really lacks them answers the next one with a snapshot, whose lineage proves the fork.
-                if exchange(&namesCheckpoints, with: false) { ask(&context) }
-                return []
-            }
+            if target == nil, index < max(applied, protected.index) { return [.diverge] }
             if index >= applied, let start = context.log.chain.empty(at: index) {
                 return stage(start, base: nil, &context)
             }
@@ -150,7 +137,6 @@ struct CatchUp: Sendable {
 
     private mutating func receive(
         _ batch: Message.Append,
-        _ inbound: Inbound,
         _ context: inout Context
     ) -> [Action] {
         // Entries that follow an INSTALL and continue this log need no offer.
@@ -166,7 +152,7 @@ struct CatchUp: Sendable {
         log.extend(with: batch, through: target?.previous.index ?? .max, digest: context.log.digest)
         staged = target == nil ? log.empty(at: log.head) : log
         var actions: [Action] = []
-        if target == nil, !learn(log.entries, inbound, actions: &actions, &context) {
+        if target == nil, !learn(log.entries, actions: &actions, &context) {
             return actions
         }
         guard log.head > before else { return actions }
@@ -177,16 +163,11 @@ struct CatchUp: Sendable {
     /// Writes entries into a learner's log, and returns whether the catch-up goes on.
     private func learn(
         _ entries: [Entry],
-        _ inbound: Inbound,
         actions: inout [Action],
         _ context: inout Context
     ) -> Bool {
         for entry in entries where !context.log.chain.holds(entry.position.index, entry.hash) {
             if entry.position.index <= context.log.head, entry.position.index > context.log.commit {
-                guard mayOverwriteLog(inbound, context) else {
-                    actions.append(decline(inbound))
-                    return false
-                }
                 context.log.replace(after: entry.position.index - 1, with: [])
             }
             guard context.log.chain.accepts(entry) else { break }
@@ -200,37 +181,9 @@ struct CatchUp: Sendable {
                 > (isStateLarge ? limits.laggardBytes : limits.logBytesMaximum),
             context.role == .joining, let genesis = context.log.genesis
         else { return true }
-        context.log.start(genesis: genesis, policy: context.log.policy)
+        context.log.start(genesis: genesis, policy: context.log.genesisPolicy)
         actions.append(.cancel)
         return false
-    }
-
-    /// Returns whether a learner may replace its own entries with those of a message's sender.
-    ///
-    /// An entry may be committed without this process knowing it. Only an unforced view that is at
-    /// least as new as the learner's is sure to contain such entries.
-    private func mayOverwriteLog(_ inbound: Inbound, _ context: Context) -> Bool {
-        guard context.log.policy.isMajority, context.role != .joining, let view = context.view,
-            !view.forced
-        else { return true }
-        return !inbound.has(MessageHeader.forced) && inbound.epoch >= view.epoch
-    }
-
-    /// Keeps the local log: a forced source is merged later, and an outdated one has to catch up itself.
-    private func decline(_ inbound: Inbound) -> Action {
-        inbound.has(MessageHeader.forced) ? .diverge(isFork: false) : .cancel
-    }
-
-    /// Returns whether a message's sender is in a later view of the one history that this process is in.
-    private func holdsAllCommitted(_ inbound: Inbound, _ context: Context) -> Bool {
-        inbound.epoch > context.log.epoch && isInOneHistory(with: inbound, context)
-    }
-
-    /// Returns whether majorities have formed the views of both this process and a message's sender.
-    private func isInOneHistory(with inbound: Inbound, _ context: Context) -> Bool {
-        context.log.policy.isMajority && !inbound.has(MessageHeader.forced)
-            && context.view?.forced == false
-            && context.log.replica.view?.forced == false
     }
 
     private mutating func ask(_ context: inout Context) {
@@ -239,7 +192,7 @@ struct CatchUp: Sendable {
             Message.Head(index: context.log.head, hash: context.log.chain.headHash)
         ]
         let isApplied: Bool = context.log.replica.applied.index >= context.log.head
-        let checkpoints: [Replica] = namesCheckpoints ? context.log.checkpoints.reversed() : []
+        let checkpoints: [Replica] = context.log.checkpoints.reversed()
         for state in (isApplied ? [] : [context.log.replica]) + checkpoints {
             heads.append(Message.Head(index: state.applied.index, hash: state.appliedHash))
         }
@@ -248,12 +201,7 @@ struct CatchUp: Sendable {
     }
 
     private mutating func join(heads: [Message.Head], _ context: inout Context) {
-        let policy: UInt8 = PartitionPolicy.demand(context.configuration.policy)
-        let join: Message.Join = Message.Join(
-            ability: context.ability,
-            policy: policy,
-            heads: heads
-        )
+        let join: Message.Join = Message.Join(ability: context.ability, heads: heads)
         request(.join(join), again: .fetchResend, &context)
     }
 
@@ -337,10 +285,10 @@ struct CatchUp: Sendable {
         }
         let genesis: Digest =
             context.log.genesis
-            ?? context.log.genesis(of: context.configuration.room, policy: manifest.policy)
+            ?? context.log.genesis(of: context.configuration.room, policy: manifest.genesisPolicy)
         guard manifest.genesis == genesis else { return [.otherRoom] }
         if context.log.genesis == nil {
-            context.log.start(genesis: genesis, policy: manifest.policy)
+            context.log.start(genesis: genesis, policy: manifest.genesisPolicy)
         }
         // Past the view's start, only a snapshot of that very view is of use.
         if let target, manifest.position.epoch != target.entry.position.epoch,
@@ -368,7 +316,6 @@ struct CatchUp: Sendable {
     /// Replaces a learner's state, unless that would undo what it has vouched for.
     private mutating func learn(
         _ replica: Replica,
-        _ inbound: Inbound,
         keeping protected: Position,
         _ context: inout Context
     ) -> [Action] {
@@ -376,24 +323,11 @@ struct CatchUp: Sendable {
         let applied: Position = context.log.replica.applied
         if context.role != .joining {
             guard replica.applied.index >= applied.index else {
-                // A state of a later view is never shorter than a history that it continues.
-                let isFork: Bool =
-                    replica.applied.epoch > applied.epoch && holdsAllCommitted(inbound, context)
-                return isFork || protected != .zero ? [.diverge(isFork: isFork)] : []
+                return protected == .zero ? [] : [.diverge]
             }
-            // A history that has all committed entries also has those whose views it has forgotten.
-            let isContinued: Bool =
-                protected != .zero
-                ? history.covers(protected)
-                : applied == .zero || history.covers(applied)
-                    || history.mayHaveForgotten(applied.epoch)
-                        && holdsAllCommitted(inbound, context)
-            guard isContinued else {
-                return [.diverge(isFork: holdsAllCommitted(inbound, context))]
-            }
+            let kept: Position = protected == .zero ? applied : protected
+            guard kept == .zero || history.covers(kept) else { return [.diverge] }
         }
-        guard mayOverwriteLog(inbound, context) || history.covers(context.log.chain.headPosition)
-        else { return [decline(inbound)] }
         context.log.restore(replica, isLearner: true)
         context.emit(.stateReplaced(replica.applied))
         return [.restored, .learned(context.log.epoch)]

@@ -11,7 +11,6 @@ struct Joiner: Sendable {
     /// The processes to ask, the next one first.
     private var contacts: [ProcessID] = []
     private var nextAttempt: Instant
-    private var addedAt: Instant = .zero
     private var catchUp: CatchUp?
 
     init(now: Instant) { nextAttempt = now }
@@ -28,13 +27,6 @@ struct Joiner: Sendable {
 
     func isLearning(from process: ProcessID) -> Bool { catchUp?.source == process && target == nil }
 
-    /// Returns whether a contact was added or has sent part of its state just now.
-    ///
-    /// A campaign meanwhile could only succeed if the histories have forked, and would hide that.
-    func isRejoining(_ context: Context) -> Bool {
-        hasContacts && context.now - max(addedAt, lastChunk) < context.timeout(.rejoin)
-    }
-
     func prefersQuorum(_ context: Context) -> Bool {
         recovery?.prefersQuorum(lastChunk: lastChunk, context) ?? false
     }
@@ -43,7 +35,7 @@ struct Joiner: Sendable {
     func mayJoin(_ context: Context) -> Bool {
         context.role == .joining
             || context.role == .suspended
-                && (context.log.needsMajority || recovery?.hasDiverged != true)
+                && recovery?.hasDiverged != true
     }
 
     func deadline(_ context: Context) -> Instant {
@@ -71,7 +63,7 @@ struct Joiner: Sendable {
     /// Makes a process the next to ask.
     mutating func add(_ process: ProcessID, now: Instant) {
         contacts = [process] + contacts.filter { $0 != process }.prefix(Self.contactLimit - 1)
-        (nextAttempt, addedAt) = (now, now)
+        nextAttempt = now
     }
 
     mutating func didConnect(_ process: ProcessID, now: Instant) {
@@ -84,16 +76,12 @@ struct Joiner: Sendable {
         _ context: inout Context
     ) { catchUp = CatchUp(from: leader, target: install, &context) }
 
-    mutating func didFindTooFew(now: Instant, pauseUntil end: Instant) {
-        recovery?.didFindTooFew(now: now, pauseUntil: end)
-    }
-
     mutating func stopCatchUp() { catchUp = nil }
 
-    /// Stops asking, because the old view has a quorum again.
-    mutating func stopJoining() {
+    /// Stops asking, because this process has left.
+    mutating func stop() {
         contacts = []
-        if target == nil { catchUp = nil }
+        catchUp = nil
     }
 
     mutating func didInstall(isMember: Bool) {

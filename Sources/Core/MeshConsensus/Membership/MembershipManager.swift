@@ -74,7 +74,7 @@ struct MembershipManager: Sendable {
     ) -> Bool {
         guard let view = context.view else { return false }
         let former: ProcessID? = view.members.first { $0.process.nodeID == process.nodeID }?.process
-        if let refusal = refusal(of: join, from: process, former: former, view: view, context) {
+        if let refusal = refusal(of: process, former: former, view: view, context) {
             context.send(.offer(.refusal(refusal)), to: process)
             return false
         }
@@ -158,7 +158,7 @@ struct MembershipManager: Sendable {
             departed += members.map(\.process).filter { $0.nodeID == node && view.contains($0) }
             members = members.filter { $0.process.nodeID != node } + [learner.member]
         }
-        return Proposal(.change, members: members, leavers: leaving, departed: departed, context)
+        return Proposal(.change, members: members, leavers: leaving, departed: departed)
     }
 
     mutating func didPropose() { joinAt = nil }
@@ -180,15 +180,11 @@ struct MembershipManager: Sendable {
     }
 
     private func refusal(
-        of join: Message.Join,
-        from process: ProcessID,
+        of process: ProcessID,
         former: ProcessID?,
         view: View,
         _ context: Context
     ) -> JoinRefusal? {
-        if ![nil, context.log.policy].map(PartitionPolicy.demand).contains(join.policy) {
-            return .policyMismatch
-        }
         if context.log.replica.isBuried(process.tag) { return .buried }
         if view.member(tag: process.tag) != nil { return .tagCollision }
         if former == context.me { return .duplicateIdentity }

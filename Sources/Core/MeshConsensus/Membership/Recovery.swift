@@ -4,7 +4,7 @@ import MeshWire
 ///
 /// It asks to join any view that it finds, and meanwhile proposes one of all the processes it reaches.
 struct Recovery: Sendable {
-    /// The end of the recovered log if another branch could lack it, or else zero.
+    /// The end of the recovered log, or zero once a state that contains it has replaced it.
     ///
     /// The stored commit index lags, so any of these entries may have been acknowledged.
     private(set) var protected: Position
@@ -13,16 +13,12 @@ struct Recovery: Sendable {
     private var nextCampaign: Instant
     /// When the next campaign would be due without any slack.
     private var pauseEnd: Instant
-    /// When to go on without a quorum, if the policy allows that.
+    /// When to go on without a quorum.
     private let deadline: Instant
-    /// The tags of the processes that were reachable when a campaign was last due.
-    private var asked: [UInt64] = []
-    /// When they are asked again after they turned out to be too few, and the pause until then.
-    private var retry: (time: Instant, pause: Duration)?
 
     init(in view: View, within window: Duration, _ context: Context) {
         protected =
-            context.log.policy.isMajority && !view.forced ? .zero : context.log.chain.headPosition
+            context.log.chain.headPosition
         deadline = context.now + window
         // Leaves time to find the others, even where this vote alone is enough.
         nextCampaign = context.now + (view.members.count > 1 ? Timeout.discovery : .zero)
@@ -42,16 +38,6 @@ struct Recovery: Sendable {
 
     mutating func didRestore() { protected = .zero }
 
-    /// Spaces out the campaigns with the same processes, because each promise is a write to every disk.
-    mutating func didFindTooFew(now: Instant, pauseUntil end: Instant) {
-        let pauses: ClosedRange<Duration> = Timeout.futileCampaign
-        let pause: Duration = min(
-            retry.map { $0.pause * 2 } ?? pauses.lowerBound,
-            pauses.upperBound
-        )
-        retry = (max(now + pause, end), pause)
-    }
-
     /// Returns the members to campaign with, if a campaign is due and could succeed.
     mutating func tick(isIdle: Bool, prefersQuorum: Bool, _ context: inout Context) -> [Member]? {
         let slack: Duration = context.peers.largestSlack * 2
@@ -63,15 +49,12 @@ struct Recovery: Sendable {
             !context.log.replica.isBuried($0.tag)
         }
         let tags: [UInt64] = reachable.map(\.tag)
-        if exchange(&asked, with: tags) != tags { retry = nil }
-        if context.log.needsMajority, let retry, context.now < retry.time { return nil }
-        let needsQuorum: Bool = context.log.needsMajority || prefersQuorum
-        guard isIdle, !needsQuorum || Quorum.isPossible(with: tags, context) else {
+
+        guard isIdle, !prefersQuorum || Quorum.isPossible(with: tags, context) else {
             return nil
         }
         // After a divergence the others would only be left out again, and wait for a view that omits them.
-        let isAlone: Bool = hasDiverged && !context.log.needsMajority
-        return reachable.prefix(isAlone ? 0 : Limits.members - 1).map {
+        return reachable.prefix(hasDiverged ? 0 : Limits.members - 1).map {
             context.view?.member(tag: $0.tag) ?? Member(process: $0, ability: 0, joined: .zero)
         }
     }

@@ -105,7 +105,7 @@ struct SnapshotServer: Sendable {
         let bytes: [UInt8] = context.log.replica.snapshot(genesis: genesis)
         let manifest: Message.Manifest = Message.Manifest(
             genesis: genesis,
-            policy: context.log.policy,
+            genesisPolicy: context.log.genesisPolicy,
             position: context.log.replica.applied,
             hash: context.log.replica.appliedHash,
             byteCount: UInt32(clamping: bytes.count),

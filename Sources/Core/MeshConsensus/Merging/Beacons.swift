@@ -88,10 +88,7 @@ enum Beacons {
     }
 
     private static func send(to process: ProcessID, _ context: inout Context) {
-        // Under the majority policy, a beacon that is not primary announces a forced branch.
-        let isCommitted: Bool = context.log.isViewCommitted
-        guard let view = context.view, isCommitted || !context.log.policy.isMajority else { return }
-        let isPrimary: Bool = isCommitted && view.primary && !view.forced
-        context.send(.beacon(.init(epoch: view.epoch, isPrimary: isPrimary)), to: process)
+        guard let view = context.view else { return }
+        context.send(.beacon(.init(epoch: view.epoch)), to: process)
     }
 }

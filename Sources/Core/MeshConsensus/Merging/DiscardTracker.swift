@@ -25,39 +25,22 @@ struct DiscardTracker: Sendable {
         }
         if let record = other.install.mergeRecord { records.append(record) }
         let kept: Set<CommandKey> = Set(entries.compactMap(\.command).map(CommandKey.init))
-        // Under the majority policy, an uncommitted command was never answered, and is retried.
-        let last: UInt64 = log.policy.isMajority ? log.commit : log.head
-        let suffix: [Entry] = log.chain.entries.filter { $0.position.index > fork }
         var lost: [DiscardedEntry] = []
-        for entry in suffix where entry.position.index <= last {
-            guard let command = entry.command ?? entry.confirmed,
+        for entry in log.chain.entries where entry.position.index > fork {
+            guard let command = entry.command,
                 !records.contains(where: { $0.covers(entry.position) })
             else { continue }
             let key: CommandKey = CommandKey(command)
-            var discarded: DiscardedEntry = DiscardedEntry(
+            let discarded: DiscardedEntry = DiscardedEntry(
                 position: entry.position,
                 command: command,
                 isCommitted: entry.position.index <= log.commit
             )
-            if entry.command != nil, command.requiresPrimary, discarded.isCommitted {
-                // It takes effect at its confirmation, and is reported there if it has one.
-                discarded.isCommitted = false
-                if log.replica.isUnconfirmed(key.origin, key.sequence), !kept.contains(key),
-                    other.state?.knows(key.origin, key.sequence) != true
-                {
-                    lost.append(discarded)
-                }
-                continue
-            }
             let theirs: Origins.Answer = other.state?.answer(to: key) ?? .unknown
             let mine: [UInt8]? = log.replica.answer(to: key).outcome?.result
-            // The other branch also confirms a command that was requested before the fork.
-            let isShared: Bool =
-                entry.command == nil && theirs == .unknown
-                && !suffix.contains { $0.command.map(CommandKey.init) == key }
-            if kept.contains(key) || isShared {
+            if kept.contains(key) {
                 if disputed.count < ConsensusLimits.disputed { disputed.append((discarded, mine)) }
-            } else if theirs == .unknown || theirs == .refused
+            } else if theirs == .unknown
                 || !log.replica.machine.isSameOutcome(of: command, mine, theirs.outcome?.result)
             {
                 lost.append(discarded)

@@ -64,7 +64,10 @@ struct MergeNegotiator: Sendable {
         guard context.isLeading, context.log.isActive || status.isElecting || verdict == .lost
         else { return fail(&context) }
         guard !status.isElecting else { return }
-        if context.now > expiry { fail(&context) } else { negotiation?.tick(&context) }
+        guard context.now <= expiry, negotiation?.isOutdated(context) == false else {
+            return fail(&context)
+        }
+        negotiation?.tick(&context)
     }
 
     /// Takes a message of a negotiation; the loser's branch yields the view that unites both.
@@ -128,8 +131,7 @@ struct MergeNegotiator: Sendable {
         _ status: Status,
         _ context: inout Context
     ) -> Proposal? {
-        guard mayStart(status, now: context.now), context.log.policy.isMajority,
-            !context.log.hasMerged(branch)
+        guard mayStart(status, now: context.now), !context.log.hasMerged(branch)
         else { return nil }
         return proposal(after: download.start(branch, from: process, &context), &context)
     }
@@ -148,7 +150,7 @@ struct MergeNegotiator: Sendable {
             context.statistics.malformed += 1
             fail(&context)
         }
-        guard case .complete(let handed) = step, context.isLeading, context.isUsable,
+        guard case .complete(var handed) = step, context.isLeading, context.isUsable,
             let view = context.view
         else { return nil }
         let branch: Message.Branch = handed.branch
@@ -158,10 +160,10 @@ struct MergeNegotiator: Sendable {
                 .merge,
                 members: view.members,
                 proof: [branch.epoch],
-                branch: handed,
-                context
+                branch: handed
             )
         }
+        handed.hasRivalPrimary = negotiation?.hasRivalPrimary(context) ?? true
         var members: [Member] = view.members
         for member in branch.members
         where members.count < Limits.members && !context.log.replica.isBuried(member.process.tag)
@@ -170,7 +172,7 @@ struct MergeNegotiator: Sendable {
             members.append(member)
             context.peers.add(member.process, view: view, now: context.now)
         }
-        return Proposal(.merge, members: members, proof: [branch.epoch], branch: handed, context)
+        return Proposal(.merge, members: members, proof: [branch.epoch], branch: handed)
     }
 
     mutating func receiveKeepAlive(_ nonce: UInt64, from process: ProcessID, now: Instant) {

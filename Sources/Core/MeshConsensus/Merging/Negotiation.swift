@@ -31,12 +31,17 @@ struct Negotiation: Sendable {
     init(with peer: ProcessID, view: View, _ context: inout Context) {
         (self.peer, nonce) = (peer, context.random.next() | 1)
         (openedAt, progressAt, resendAt) = (context.now, context.now, context.now)
+        let committed: Epoch = context.log.required.first(where: \.isCommitted)?.epoch ?? .zero
         mine = BranchSummary(
             epoch: view.epoch,
             head: context.log.chain.headPosition,
             headHash: context.log.chain.headHash,
             commit: context.log.commit,
-            primaryEnd: context.log.replica.primaryEnd,
+            primary: context.log.primaryMark(),
+            committedPrimary: Position(
+                epoch: committed,
+                index: view.primary ? context.log.commit : 0
+            ),
             members: view.members,
             lineage: context.log.replica.lineage.trimmed(
                 toNewest: context.log.retention.offeredViews,
@@ -71,6 +76,27 @@ struct Negotiation: Sendable {
         guard let theirs else { return false }
         return branch.echoed == nonce && branch.nonce == peerNonce && branch.epoch == theirs.epoch
             && mine.outranks(theirs)
+    }
+
+    /// Returns whether this side has lost, but has logged entries of a primary view since its summary.
+    func isOutdated(_ context: Context) -> Bool {
+        guard verdict == .lost, branch == nil, let theirs else { return false }
+        return context.log.primaryMark().isAhead(of: theirs.primary)
+    }
+
+    /// Returns whether the loser may have answered final commands that this side lacks.
+    ///
+    /// That takes a second chain of primary views: one after an adoption, or after a member went back in time.
+    func hasRivalPrimary(_ context: Context) -> Bool {
+        guard let theirs, theirs.primary.adoption == mine.primary.adoption else { return true }
+        let epoch: Epoch = theirs.committedPrimary.epoch
+
+        guard epoch != .zero else { return false }
+        let history: Lineage = Lineage(views: context.log.replica.lineage, head: context.log.head)
+        guard let view = history.views.last(where: { $0.epoch == epoch }) else {
+            return !history.mayHaveForgotten(epoch)
+        }
+        return !view.isOwn || !history.covers(theirs.committedPrimary)
     }
 
     /// Returns whether to drop this negotiation for one with another leader.

@@ -1,26 +1,14 @@
 import MeshWire
 
-/// Offers a branch that this process left for a merge, until that merge has committed.
+/// Offers a branch that an earlier version has stored, until a merge of it has committed.
 ///
-/// Under the majority policy, a later view can drop an uncommitted merge entry. The branch is then offered
-/// to the new leader, so that its acknowledged writes are not lost.
+/// In a `majority` room of Huddle 1.x, a later view could drop a merge that had not committed, so a member
+/// stored the branch that it had left. Today no entry is dropped.
 struct PendingBranch: Sendable {
     private static let offerLimit: Int = 60
 
     private(set) var nextOffer: Instant = .distantFuture
     private var offerCount: Int = 0
-
-    /// Keeps the current branch before its log is replaced by that of `winner`.
-    mutating func keep(leavingFor winner: Replica, _ context: inout Context) {
-        guard context.log.policy.isMajority, context.log.pendingBranch == nil,
-            context.role != .joining, !context.log.showsLostBranch
-        else { return }
-        let history: Lineage = Lineage(views: winner.lineage, head: winner.applied.index)
-        let merger: BranchMerger = BranchMerger(context.log)
-        context.log.setPendingBranch(merger.handover(to: history, nonce: 0, echoed: 0))
-        let delay: Duration = Timeout.pendingBranchOffer.duration(slack: .zero)
-        scheduleOffers(from: context.now + delay, context)
-    }
 
     mutating func scheduleOffers(from time: Instant, _ context: Context) {
         nextOffer = context.log.pendingBranch == nil ? .distantFuture : time
@@ -34,7 +22,7 @@ struct PendingBranch: Sendable {
     mutating func tick(_ context: inout Context) -> Message.Branch? {
         guard nextOffer != .distantFuture else { return nil }
         let isSettled: Bool = !context.log.showsLostBranch && context.isUsable
-        if isSettled, offerCount == Self.offerLimit { context.log.setPendingBranch(nil) }
+        if isSettled, offerCount == Self.offerLimit { context.log.dropPendingBranch() }
         guard let branch = context.log.pendingBranch else {
             self = PendingBranch()
             return nil

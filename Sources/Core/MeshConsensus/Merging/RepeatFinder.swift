@@ -17,7 +17,7 @@ struct RepeatFinder {
             losersRuns[CommandKey(former.command)] = (former.position, nil)
         }
         for record in branch.origins {
-            for outcome in record.outcomes where !outcome.isRefused {
+            for outcome in record.outcomes {
                 let key: CommandKey = CommandKey(origin: record.origin, sequence: outcome.sequence)
                 losersRuns[key] = (outcome.position, outcome.result)
             }
@@ -40,7 +40,7 @@ struct RepeatFinder {
         let known: [LosingBranch.RepeatedCommand] = (logged + answered).compactMap {
             command,
             position in
-            guard !command.requiresPrimary, history.contains(position, on: .loser) == false,
+            guard history.contains(position, on: .loser) == false,
                 seen.insert(CommandKey(command)).inserted
             else { return nil }
             return match(command, at: position, of: winner)
@@ -51,7 +51,7 @@ struct RepeatFinder {
     /// Returns the loser's commands whose origins have told the winner that they need no answer.
     private func forgotten(by winner: Replica) -> [LosingBranch.RepeatedCommand] {
         branch.commands.filter {
-            [.applied, .joined].contains($0.outcome) && !$0.command.requiresPrimary
+            [.applied, .joined].contains($0.outcome)
                 && winner.answer(to: CommandKey($0.command)) == .expired
                 && history.contains($0.position, on: .winner) == false
         }

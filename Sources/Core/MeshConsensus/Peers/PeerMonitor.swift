@@ -126,9 +126,6 @@ struct PeerMonitor: Sendable {
             context.sendDirectly(.probeAnswer(forwarded), to: indirect.remove(at: index).requester)
         }
         guard answer.target == process.tag else {
-            // A leader without a quorum has to be replaced although it lives.
-            let isLeader: Bool = answer.target == context.view?.epoch.proposer
-            if context.log.needsMajority, isLeader, !answer.hasQuorum { return false }
             context.peers.update(answer.target) { $0.detector.recordVouch(now: now) }
             return !isRelayed
         }

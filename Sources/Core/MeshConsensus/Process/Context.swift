@@ -5,6 +5,7 @@ struct Context: Sendable {
     let configuration: ConsensusConfiguration
     let me: ProcessID
     private(set) var ability: UInt8
+    private(set) var isAsleep: Bool = false
     let signing: Signing?
     private(set) var now: Instant
     private(set) var role: Role = .joining
@@ -46,6 +47,9 @@ struct Context: Sendable {
         log.isViewCommitted && view?.primary == true && role != .suspended && log.isMember
     }
 
+    /// Whether it is settled for now that this process is not on the primary side.
+    var isCutOff: Bool { role == .suspended || isUsable && view?.primary == false }
+
     /// Whether this process is all of its view and has no connection, so that it needs no heartbeat.
     var isSolitary: Bool {
         view?.members.count == 1 && isLeading && !peers.all.contains(where: \.isReachable)
@@ -53,6 +57,16 @@ struct Context: Sendable {
 
     /// Stops declaring this process a server, so that the view without it does not wait for it.
     mutating func resignAsServer() { ability = min(ability, Member.serverAbility - 1) }
+
+    /// Ranks this process behind its equals while it is about to sleep; a server keeps its place.
+    mutating func setSleeping(_ isSleeping: Bool) {
+        guard ability != Member.serverAbility, isSleeping != isAsleep, ability > 0 || isAsleep
+        else {
+            return
+        }
+        isAsleep = isSleeping
+        ability = isSleeping ? ability - 1 : ability + 1
+    }
 
     mutating func advance(to time: Instant) { now = max(now, time) }
 
@@ -180,11 +194,10 @@ struct Context: Sendable {
 
     private func encode(_ message: Message, to: ProcessID, epoch: Epoch, flags: UInt16) -> [UInt8] {
         let delay: Double = log.diskDelay(now: now) / MessageHeader.diskDelayUnit
-        let forced: UInt16 = view?.forced == true ? MessageHeader.forced : 0
         let stale: UInt16 = log.isStale ? MessageHeader.stale : 0
         return message.encoded(
             MessageHeader(
-                flags: flags | forced | stale | UInt16(delay) << 8,
+                flags: flags | stale | UInt16(delay) << 8,
                 sender: me.tag,
                 receiver: to.tag,
                 epoch: epoch,

@@ -10,7 +10,7 @@ struct ReplicatedLog: Sendable {
     let digest: @Sendable ([UInt8]) -> Digest
     var verifier: CommandVerifier
     let retention: RetentionLimits
-    private(set) var policy: PartitionPolicy
+    private(set) var genesisPolicy: PartitionPolicy
     /// The hash at the start of the log; `nil` until the room is known.
     private(set) var genesis: Digest?
     private(set) var roomTag: UInt64 = 0
@@ -26,7 +26,7 @@ struct ReplicatedLog: Sendable {
     private(set) var isMember: Bool = false
     /// The state of a lost branch, shown until the next view commits so that positions never fall.
     private var displayed: Replica?
-    /// A branch that this process left for a merge, until the applied state contains it.
+    /// A branch that an earlier version left for a merge, until the applied state contains it.
     private(set) var pendingBranch: Message.Branch?
     /// Whether this process continued a room of which it had only the keys.
     private(set) var isResumed: Bool = false
@@ -43,14 +43,14 @@ struct ReplicatedLog: Sendable {
 
     init(
         owner: ProcessID,
-        policy: PartitionPolicy,
+        genesisPolicy: PartitionPolicy = .available,
         machine: any StateMachine,
         digest: @escaping @Sendable ([UInt8]) -> Digest,
         verify: @escaping @Sendable (Command) -> Bool,
         retention: RetentionLimits = .standard,
         now: Instant
     ) {
-        (self.owner, self.policy, pristine, viewSince) = (owner, policy, machine, now)
+        (self.owner, self.genesisPolicy, pristine, viewSince) = (owner, genesisPolicy, machine, now)
         self.digest = digest
         self.retention = retention
         verifier = CommandVerifier(verify: verify, digest: digest)
@@ -63,9 +63,6 @@ struct ReplicatedLog: Sendable {
     /// Whether nothing above the view was promised, so that its entries may be acknowledged.
     var isActive: Bool { view?.epoch == promised }
     var isViewCommitted: Bool { view.map { commit >= $0.start.index } ?? false }
-    /// Whether the view went on without a majority after a timeout, and so is a branch to be merged.
-    var isForcedBranch: Bool { view?.forced == true && view?.primary == false }
-    var needsMajority: Bool { policy.isMajority && !isForcedBranch }
 
     // Testing `displayed` first avoids copying a whole replica.
     var showsLostBranch: Bool { displayed != nil }
@@ -94,6 +91,18 @@ struct ReplicatedLog: Sendable {
         own.isDurable = view.isDurable
         own.hasServers = view.hasServers
         return isViewCommitted ? [own] : (view.required + [own]).united()
+    }
+
+    /// Returns how far the whole log, followed by `fetched`, has followed the primary views.
+    func primaryMark(with fetched: Log? = nil) -> PrimaryMark {
+        var mark: PrimaryMark = replica.primary
+        var current: View? = replica.view
+        let unapplied: ArraySlice<Entry> = chain.entries.suffix(Int(head - replica.applied.index))
+        for entry in [unapplied, (fetched?.entries ?? [])[...]].joined() {
+            if case .view(let next) = entry.body { current = next }
+            if let current { mark.advance(to: entry.position, in: current) }
+        }
+        return mark
     }
 
     /// Returns the hash at the start of every log of a room.
@@ -134,7 +143,9 @@ struct ReplicatedLog: Sendable {
 
     /// Starts an empty log.
     mutating func start(genesis: Digest, policy: PartitionPolicy, isResumed: Bool = false) {
-        (self.genesis, self.policy, self.isResumed) = (genesis, policy, isResumed || self.isResumed)
+        (self.genesis, genesisPolicy, self.isResumed) = (
+            genesis, policy, isResumed || self.isResumed
+        )
         roomTag = genesis.words.0.byteSwapped & 0xffff_ffff_ffff
         (chain, commit, view) = (Log(base: .zero, hash: genesis), 0, nil)
         replica = Replica(machine: pristine, genesis: genesis)
@@ -200,8 +211,7 @@ struct ReplicatedLog: Sendable {
         releaseMergedBranch()
     }
 
-    /// Keeps a branch until it is merged; `nil` gives it up.
-    mutating func setPendingBranch(_ branch: Message.Branch?) { pendingBranch = branch }
+    mutating func dropPendingBranch() { pendingBranch = nil }
 
     /// Returns whether the applied state is known to contain all of a branch.
     func hasMerged(_ branch: Message.Branch) -> Bool {
@@ -280,9 +290,6 @@ struct ReplicatedLog: Sendable {
         }
         checkpoints.trim(to: retention.checkpoints, for: replica)
         releaseMergedBranch()
-        if case .noop = entry.body, case .command(let command, _) = effect {
-            chain.markConfirming(entry.position.index, command)
-        }
         return (entry, effect)
     }
 
@@ -338,7 +345,7 @@ struct ReplicatedLog: Sendable {
 
     mutating func recover(_ state: RecoveredState) {
         precondition(state.kind == owner.kind, "a process recovers only its own store")
-        start(genesis: state.header.genesis, policy: state.header.policy)
+        start(genesis: state.header.genesis, policy: state.header.genesisPolicy)
         (chain, replica, checkpoints) = (state.log, state.replica, state.checkpoints)
         commit = max(state.header.commit, replica.applied.index)
         view = newestView
@@ -368,7 +375,7 @@ struct ReplicatedLog: Sendable {
         defer { self.writer = writer }
         let header: StorageHeader = StorageHeader(
             incarnation: owner.incarnation,
-            policy: policy,
+            genesisPolicy: genesisPolicy,
             genesis: genesis,
             promised: promised,
             commit: commit,

@@ -98,9 +98,8 @@ struct Timeout: Sendable {
     static let electionBackOff: Duration = .milliseconds(25)
     static let logFetch: Timeout = Timeout(300, slack: 6)
     static let logFetchResend: Timeout = Timeout(20, over: 2)
-    /// The time between members of neighboring rank that go on without a majority.
-    static let survivorStagger: Duration = .milliseconds(50)
-    static let survivorRetry: Duration = .seconds(1)
+    /// How long a final command or read waits for the primary side.
+    static let primaryWait: Duration = .seconds(3)
 
     // MARK: Replication
 
@@ -125,8 +124,6 @@ struct Timeout: Sendable {
     // MARK: Joining and leaving
 
     static let joinRetry: Duration = .milliseconds(200)
-    /// How long a process that has heard of a later primary view learns from it before it campaigns.
-    static let rejoin: Timeout = Timeout(200, slack: 4)
     static let redirectRetry: Duration = .milliseconds(100)
     /// How long a catch-up may stall: before the first offer, later, and into a promised view.
     static let offer: Timeout = Timeout(600, slack: 6)
@@ -207,8 +204,6 @@ struct Timeout: Sendable {
     /// How long a restarted process looks for the others before its first campaign.
     static let discovery: Duration = .milliseconds(300)
     static let recoveryRetry: ClosedRange<Duration> = .milliseconds(40)...(.milliseconds(160))
-    /// The first and the longest pause before it campaigns again with processes that were too few.
-    static let futileCampaign: ClosedRange<Duration> = .milliseconds(500)...(.seconds(60))
     /// A restarted process starts no branch while a snapshot arrives with pauses shorter than this.
     static let recoveryDownload: Duration = .seconds(1)
 }

@@ -21,17 +21,20 @@ struct CommandPipeline: Sendable {
 
     /// Returns when ``tickRequests(_:)`` has something to do; `nextTick` is the earliest answer.
     func requestDeadline(nextTick: Instant, _ context: Context) -> Instant {
-        guard !requests.isIdle, context.log.isMember else { return .distantFuture }
+        guard !requests.isIdle else { return .distantFuture }
+        return min(requests.refusalDeadline(context), sendDeadline(nextTick: nextTick, context))
+    }
+
+    private func sendDeadline(nextTick: Instant, _ context: Context) -> Instant {
+        guard context.log.isMember else { return .distantFuture }
         guard context.isLeading else {
             return otherLeader(context).map { requests.deadline(for: $0, context) }
                 ?? .distantFuture
         }
         guard isAdmitting(context) else { return .distantFuture }
         // A command in the log waits for its commit, not for a timer.
-        let hasBacklog: Bool = requests.dueCommands(for: sequencer, context).contains {
-            !context.log.replica.isUnconfirmed($0.origin, $0.sequence)
-        }
-        return hasBacklog ? nextTick : requests.readDeadline(after: Timeout.leaderReadRetry)
+        guard requests.dueCommands(for: sequencer, context).isEmpty else { return nextTick }
+        return requests.readDeadline(after: Timeout.leaderReadRetry, context)
     }
 
     // MARK: Roles
@@ -57,7 +60,10 @@ struct CommandPipeline: Sendable {
         requests.didInstallView(context)
     }
 
-    mutating func resume(now: Instant) { leader?.resume(now: now) }
+    mutating func resume(now: Instant) {
+        leader?.resume(now: now)
+        requests.resume(now: now)
+    }
 
     /// Ends this process's part in the room; its requests fail before `event` tells why.
     mutating func end(with event: ConsensusEvent, _ context: inout Context) {
@@ -102,6 +108,7 @@ struct CommandPipeline: Sendable {
     /// Passes the requests that are due to the leader.
     mutating func tickRequests(_ context: inout Context) {
         requests.sign(context)
+        requests.refuseOverdue(&context)
         guard !requests.isIdle, context.log.isMember else { return }
         requests.failForgotten(&context)
         if let leader = otherLeader(context) { return requests.send(to: leader, &context) }
@@ -110,7 +117,7 @@ struct CommandPipeline: Sendable {
         for command in requests.dueCommands(for: sequencer, context) {
             order(command, floor: min(floor, command.sequence), of: nil, &context)
         }
-        for nonce in requests.takeDueReads(after: Timeout.leaderReadRetry, now: context.now) {
+        for nonce in requests.takeDueReads(after: Timeout.leaderReadRetry, context) {
             admitRead(nonce, of: nil, &context)
         }
     }
@@ -158,10 +165,7 @@ struct CommandPipeline: Sendable {
 
     // MARK: Leading
 
-    mutating func tickLeader(_ context: inout Context) {
-        leader?.tick(&context)
-        confirmCommands(&context)
-    }
+    mutating func tickLeader(_ context: inout Context) { leader?.tick(&context) }
 
     private mutating func receive(
         _ command: Command,
@@ -218,12 +222,10 @@ struct CommandPipeline: Sendable {
         commit(through: index, &context)
         answerWaiters(&context)
         leader?.dismissOutsiders(&context)
-        confirmCommands(&context)
     }
 
     private func isAdmitting(_ context: Context) -> Bool {
         context.isLeading && !isFrozen && !context.isLeaving && context.isUsable
-            && (leader?.hasQuorum == true || !context.log.needsMajority)
     }
 
     private mutating func order(
@@ -232,11 +234,13 @@ struct CommandPipeline: Sendable {
         of process: ProcessID?,
         _ context: inout Context
     ) {
+        // A final command that is kept out of the log can still be refused for certain.
+        let mayCommit: Bool = !command.requiresPrimary || leader?.hasQuorum == true
         let decision: Sequencer.Decision = sequencer.order(
             command,
             floor: floor,
             of: process,
-            isAdmitting: isAdmitting(context),
+            isAdmitting: mayCommit && isAdmitting(context),
             isSubmitted: { requests.command($0) != nil },
             &context
         )
@@ -247,18 +251,12 @@ struct CommandPipeline: Sendable {
             guard let process else { return requests.refuse(command.sequence, status, &context) }
             Sequencer.reply(status, to: process, sequence: command.sequence, &context)
         case .appended(let position):
+            if process == nil { requests.didSend(command.sequence) }
             if process == nil, command.isAnsweredWhenSequenced {
                 requests.didSequence(command.sequence, at: position, &context)
             }
             updateCommit(&context)
         }
-    }
-
-    private mutating func confirmCommands(_ context: inout Context) {
-        guard !context.log.replica.unconfirmed.isEmpty, context.isPrimary, isAdmitting(context),
-            sequencer.confirm(&context)
-        else { return }
-        updateCommit(&context)
     }
 
     private mutating func answerWaiters(_ context: inout Context) {
@@ -324,7 +322,7 @@ struct CommandPipeline: Sendable {
             context.emit(.stateReplaced(context.log.replica.applied))
         }
         while let (entry, effect) = context.log.applyNext() {
-            sequencer.didApply(entry, epoch: context.log.epoch)
+            sequencer.didApply(entry)
             switch effect {
             case .view(let view):
                 guard view.departed.contains(context.me), !context.isLeaving else { break }
@@ -343,7 +341,6 @@ struct CommandPipeline: Sendable {
                 context.statistics.badSignatures += 1
                 requests.didApply(command, &context)
             case .none: if let command = entry.command { requests.didApply(command, &context) }
-            case .unconfirmed: break
             }
         }
         if context.log.replica.estranged != estranged {

@@ -5,7 +5,11 @@ struct RequestTracker: Sendable {
     private struct Write: Sendable {
         let ticket: Ticket
         var command: Command
+        /// When a final command stops waiting for the primary side.
+        var refuseAt: Instant
         var sentAt: Instant
+        /// Whether a leader may have logged it.
+        var wasSent: Bool = false
         var interval: Duration = .zero
         /// The leader's answer, which waits until this process has applied the command.
         var answer: Completion?
@@ -18,13 +22,16 @@ struct RequestTracker: Sendable {
         let ticket: Ticket
         let level: ReadLevel
         let after: Position
+        var refuseAt: Instant
         var sentAt: Instant
         /// The position to wait for; `nil` until the leader has named it.
         var position: Position?
     }
 
-    /// The most commands that are retried at once, besides those that wait for a confirmation.
+    /// The most commands that are retried at once.
     private static let window: Int = 64
+    /// The places that commands which wait for the primary side leave to the others.
+    private static let reserve: Int = 32
 
     /// Ordered by sequence number.
     private var writes: [Write] = []
@@ -39,21 +46,23 @@ struct RequestTracker: Sendable {
 
     func command(_ sequence: UInt64) -> Command? { index(of: sequence).map { writes[$0].command } }
 
-    /// Returns the lowest sequence number that is neither answered nor in the history.
-    ///
-    /// A command that waits for its confirmation holds up nothing, because that can take long.
+    /// Returns the lowest sequence number that later commands have to wait for.
     func floor(_ context: Context) -> UInt64 {
-        writes.first { !context.log.replica.isUnconfirmed($0.command.origin, $0.command.sequence) }?
-            .command.sequence ?? lastSequence &+ 1
+        window(context).first.map { writes[$0].command.sequence } ?? lastSequence &+ 1
     }
 
     // MARK: New requests
 
     mutating func add(_ command: Command, _ context: Context) throws(SubmitError) -> Ticket {
         if context.log.isHalted { throw .noStore }
-        if context.role == .suspended { throw Quorum.shortage(context) }
-        guard context.role == .member || context.role == .leader, !context.isLeaving else {
+        guard context.role != .joining, context.role != .left, !context.isLeaving else {
             throw .notJoined
+        }
+        if context.role == .suspended, !command.requiresPrimary { throw Quorum.shortage(context) }
+        if command.requiresPrimary, writes.count >= ConsensusLimits.pending - Self.reserve,
+            context.isCutOff
+        {
+            throw Quorum.shortage(context)
         }
         guard command.payload.count <= Limits.editBytes else {
             throw .tooLarge(limit: Limits.editBytes)
@@ -66,7 +75,12 @@ struct RequestTracker: Sendable {
         hasUnsigned = hasUnsigned || command.signature.isEmpty
         if writes.isEmpty { retryGuard.didBecomeBusy(context) }
         writes.append(
-            Write(ticket: ticket, command: command, sentAt: context.now - Timeout.overdue)
+            Write(
+                ticket: ticket,
+                command: command,
+                refuseAt: context.now + Timeout.primaryWait,
+                sentAt: context.now - Timeout.overdue
+            )
         )
         return ticket
     }
@@ -101,7 +115,13 @@ struct RequestTracker: Sendable {
     /// Adds a read; in a full list, it replaces the oldest.
     mutating func addRead(_ level: ReadLevel, after: Position, now: Instant) -> Ticket {
         let overdue: Instant = now - Timeout.overdue
-        var read: Read = Read(ticket: takeTicket(), level: level, after: after, sentAt: overdue)
+        var read: Read = Read(
+            ticket: takeTicket(),
+            level: level,
+            after: after,
+            refuseAt: now + Timeout.primaryWait,
+            sentAt: overdue
+        )
         if level == .local { read.position = after }
         if reads.count >= ConsensusLimits.reads { reads.removeFirst() }
         reads.append(read)
@@ -118,10 +138,24 @@ struct RequestTracker: Sendable {
     /// Makes all requests due, because there is a new leader or the view has become usable.
     mutating func restart(now: Instant) {
         let overdue: Instant = now - Timeout.overdue
-        writes = writes.map { Write(ticket: $0.ticket, command: $0.command, sentAt: overdue) }
-        for index in reads.indices where reads[index].level == .linearizable {
+        for index in writes.indices {
+            writes[index].sentAt = overdue
+            writes[index].interval = .zero
+            writes[index].answer = nil
+        }
+        for index in reads.indices where reads[index].level != .local {
             (reads[index].sentAt, reads[index].position) = (overdue, nil)
         }
+    }
+
+    /// Gives the requests their whole wait again, because this process was paused.
+    mutating func resume(now: Instant) {
+        for index in writes.indices { writes[index].refuseAt = now + Timeout.primaryWait }
+        for index in reads.indices { reads[index].refuseAt = now + Timeout.primaryWait }
+    }
+
+    mutating func didSend(_ sequence: UInt64) {
+        if let index = index(of: sequence) { writes[index].wasSent = true }
     }
 
     mutating func didInstallView(_ context: Context) {
@@ -140,7 +174,7 @@ struct RequestTracker: Sendable {
     func dueCommands(for sequencer: Sequencer, _ context: Context) -> [Command] {
         let (origin, now): (Origin, Instant) = (Origin(context.me), context.now)
         var due: [Command] = []
-        for index in window(context).indices where writes[index].sentAt < now {
+        for index in window(context) where writes[index].sentAt < now {
             let key: CommandKey = CommandKey(
                 origin: origin,
                 sequence: writes[index].command.sequence
@@ -151,24 +185,22 @@ struct RequestTracker: Sendable {
     }
 
     /// Returns when a read that is not confirmed is repeated.
-    func readDeadline(after timeout: Duration) -> Instant {
-        reads.reduce(.distantFuture) { $1.position == nil ? min($0, $1.sentAt + timeout) : $0 }
+    func readDeadline(after timeout: Duration, _ context: Context) -> Instant {
+        openReads(context).reduce(.distantFuture) { min($0, reads[$1].sentAt + timeout) }
     }
 
     /// Returns the nonces of the reads that are due, and counts them as sent.
-    mutating func takeDueReads(after timeout: Duration, now: Instant) -> [UInt64] {
-        let due: [Int] = reads.indices.filter {
-            reads[$0].position == nil && now - reads[$0].sentAt >= timeout
-        }
-        for index in due { reads[index].sentAt = now }
+    mutating func takeDueReads(after timeout: Duration, _ context: Context) -> [UInt64] {
+        let due: [Int] = openReads(context).filter { context.now - reads[$0].sentAt >= timeout }
+        for index in due { reads[index].sentAt = context.now }
         return due.map { reads[$0].ticket.value }
     }
 
     /// Returns when ``send(to:_:)`` has something to do.
     func deadline(for leader: ProcessID, _ context: Context) -> Instant {
         let retry: ClosedRange<Duration> = retry(leader, context)
-        return window(context).reduce(readDeadline(after: retry.lowerBound)) {
-            $1.answer == nil ? min($0, $1.retryAt(within: retry.upperBound)) : $0
+        return window(context).reduce(readDeadline(after: retry.lowerBound, context)) {
+            writes[$1].answer == nil ? min($0, writes[$1].retryAt(within: retry.upperBound)) : $0
         }
     }
 
@@ -177,23 +209,37 @@ struct RequestTracker: Sendable {
         let (floor, retry): (UInt64, ClosedRange<Duration>) = (
             floor(context), retry(leader, context)
         )
-        for index in window(context).indices
+        for index in window(context)
         where writes[index].answer == nil
             && context.now >= writes[index].retryAt(within: retry.upperBound)
         {
             let doubled: Duration = max(retry.lowerBound, writes[index].interval * 2)
             writes[index].sentAt = context.now
             writes[index].interval = min(doubled, retry.upperBound)
+            writes[index].wasSent = true
             let command: Command = writes[index].command
             context.send(.propose(floor: min(floor, command.sequence), command), to: leader)
         }
-        for nonce in takeDueReads(after: retry.lowerBound, now: context.now) {
+        for nonce in takeDueReads(after: retry.lowerBound, context) {
             context.send(.readIndex(nonce: nonce), to: leader)
         }
     }
 
-    private func window(_ context: Context) -> ArraySlice<Write> {
-        writes.prefix(Self.window + context.log.replica.unconfirmed.count)
+    /// Returns the indices of the commands to send; outside a primary view, the final ones are passed over.
+    private func window(_ context: Context) -> [Int] {
+        guard context.view?.primary != true else {
+            return Array(writes.indices.prefix(Self.window))
+        }
+        let ready: [Int] = writes.indices.filter { !writes[$0].command.requiresPrimary }
+        return Array(ready.prefix(Self.window))
+    }
+
+    /// Returns the indices of the reads that this view's leader has yet to confirm.
+    private func openReads(_ context: Context) -> [Int] {
+        reads.indices.filter {
+            reads[$0].position == nil
+                && (reads[$0].level != .final || context.view?.primary == true)
+        }
     }
 
     /// Returns the first and the longest retry interval; the cap disregards a timeout inflated by a pause.
@@ -232,7 +278,6 @@ struct RequestTracker: Sendable {
             switch status {
             case .done, .busy, .notMember: nil
             case .badSignature: .badSignature
-            case .notPrimary: .notPrimary
             case .expired: .originExpired
             case .noStore: .noStore
             }
@@ -247,6 +292,7 @@ struct RequestTracker: Sendable {
     /// Completes an applied command of this process, unless it waits for all members.
     mutating func didApply(_ command: Command, _ context: inout Context) {
         guard command.origin == Origin(context.me), command.level != .all,
+            !command.requiresPrimary || context.isPrimary,
             let outcome = context.log.replica.answer(to: CommandKey(command)).outcome
         else { return }
         let isPrimary: Bool = context.log.replica.view?.primary ?? false
@@ -257,7 +303,8 @@ struct RequestTracker: Sendable {
     mutating func completeApplied(heldByAll: UInt64, _ context: inout Context) {
         let newest: UInt64 = context.log.replica.origins.newestAnswered(of: Origin(context.me))
         for command in writes.prefix(while: { $0.command.sequence <= newest }).map(\.command) {
-            guard let outcome = context.log.replica.answer(to: CommandKey(command)).outcome,
+            guard !command.requiresPrimary || context.isPrimary,
+                let outcome = context.log.replica.answer(to: CommandKey(command)).outcome,
                 command.level != .all || context.log.replica.index(of: outcome) <= heldByAll
             else { continue }
             let isPrimary: Bool = context.isPrimary
@@ -267,7 +314,7 @@ struct RequestTracker: Sendable {
 
     mutating func confirmRead(_ nonce: UInt64, at position: Position) {
         for index in reads.indices
-        where reads[index].ticket.value == nonce && reads[index].level == .linearizable {
+        where reads[index].ticket.value == nonce && reads[index].level != .local {
             reads[index].position = max(position, reads[index].after)
         }
     }
@@ -284,13 +331,38 @@ struct RequestTracker: Sendable {
         }
     }
 
-    /// Refuses the reads that wait for a quorum, because there is none.
+    /// Refuses the reads that need a leader and do not wait for one, because there is none.
     mutating func refuseUnconfirmedReads(_ context: inout Context) {
-        let error: SubmitError = Quorum.shortage(context)
-        for read in reads where read.position == nil {
-            context.emit(.readRefused(read.ticket, error))
+        refuseReads(&context) { $0.level == .linearizable }
+    }
+
+    /// Returns when ``refuseOverdue(_:)`` has something to do.
+    func refusalDeadline(_ context: Context) -> Instant {
+        guard context.isCutOff else { return .distantFuture }
+        let write: Instant? = writes.first(where: \.command.requiresPrimary)?.refuseAt
+        let read: Instant? = reads.first { $0.level == .final && $0.position == nil }?.refuseAt
+        return earliest(write, read) ?? .distantFuture
+    }
+
+    /// Refuses the final commands and reads that have waited long enough for the primary side.
+    mutating func refuseOverdue(_ context: inout Context) {
+        let now: Instant = context.now
+        guard !isIdle, refusalDeadline(context) <= now else { return }
+        let shortage: SubmitError = Quorum.shortage(context)
+        for write in writes where write.command.requiresPrimary && write.refuseAt <= now {
+            let error: SubmitError = write.wasSent ? .inDoubt : shortage
+            complete(write.command.sequence, with: .failure(error), &context)
         }
-        reads.removeAll { $0.position == nil }
+        refuseReads(&context) { $0.level == .final && $0.refuseAt <= now }
+    }
+
+    private mutating func refuseReads(_ context: inout Context, where isRefused: (Read) -> Bool) {
+        let error: SubmitError = Quorum.shortage(context)
+        reads.removeAll { read in
+            guard read.position == nil, isRefused(read) else { return false }
+            context.emit(.readRefused(read.ticket, error))
+            return true
+        }
     }
 
     /// Fails all commands; reads are refused if the disk is the cause, and else dropped.
@@ -326,7 +398,7 @@ struct RequestTracker: Sendable {
         let isStored: Bool =
             context.view?.isDurable == true
             && (context.log.isViewCommitted || context.log.replica.view?.isDurable == true)
-        let isRefused: Bool = write.command.level == .durable && !isStored
+        let isRefused: Bool = write.command.level == .durable && !isStored && !isFailure
         context.emit(.completed(write.ticket, isRefused ? .failure(.noStore) : result))
     }
 

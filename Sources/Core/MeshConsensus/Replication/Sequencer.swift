@@ -42,8 +42,6 @@ struct Sequencer: Sendable {
     private var sequenced: [CommandKey: (index: UInt64, floor: UInt64)] = [:]
     /// The commands that overtook an earlier one of their origin.
     private var held: [CommandKey: Command] = [:]
-    /// The confirmations that are in the log and not applied.
-    private var confirmations: Int = 0
     /// The buckets for the types of commands that have a rate limit of their own.
     private var paced: [PaceKey: TokenBucket] = [:]
     private var budget: CommandBudget = CommandBudget()
@@ -55,21 +53,8 @@ struct Sequencer: Sendable {
 
     func contains(_ key: CommandKey) -> Bool { sequenced[key] != nil }
 
-    mutating func didApply(_ entry: Entry, epoch: Epoch) {
+    mutating func didApply(_ entry: Entry) {
         if let command = entry.command { sequenced[CommandKey(command)] = nil }
-        if case .noop = entry.body, entry.position.epoch == epoch {
-            confirmations = max(confirmations - 1, 0)
-        }
-    }
-
-    /// Appends a `noop` for each applied command that waits for a primary leader, and returns whether it did.
-    ///
-    /// By now a quorum of the primary view holds the command, so every later primary has it too.
-    mutating func confirm(_ context: inout Context) -> Bool {
-        let count: Int = context.log.replica.unconfirmed.count
-        guard confirmations < count else { return false }
-        for _ in exchange(&confirmations, with: count)..<count { context.log.sequence(.noop) }
-        return true
     }
 
     /// Removes and returns the held command that follows one that is in the log.
@@ -91,13 +76,10 @@ struct Sequencer: Sendable {
         _ context: inout Context
     ) -> Decision {
         let key: CommandKey = CommandKey(command)
-        let applied: UInt64 = context.log.replica.applied.index
-        guard !context.log.replica.isUnconfirmed(key.origin, key.sequence) else {
-            return owe(command, to: process, at: applied)
-        }
+        // Another side can neither log such a command, nor tell whether its result will last.
+        guard !command.requiresPrimary || context.isPrimary else { return .pending }
         switch context.log.replica.answer(to: key) {
         case .expired: return .refused(.expired)
-        case .refused: return .refused(.notPrimary)
         case .done(let outcome):
             owe(command, to: process, at: context.log.replica.index(of: outcome))
             return process == nil ? .pending : .applied
@@ -128,17 +110,14 @@ struct Sequencer: Sendable {
     /// Answers the commands that are committed; `heldByAll` is the last entry that all members hold.
     mutating func answerWaiters(heldByAll: UInt64, _ context: inout Context) {
         waiters.removeAll { waiter in
-            guard waiter.index <= context.log.commit,
-                !context.log.replica.isUnconfirmed(waiter.key.origin, waiter.key.sequence)
-            else { return false }
-            let answer: Origins.Answer = context.log.replica.answer(to: waiter.key)
-            let outcome: Origins.Outcome? = answer.outcome
+            guard waiter.index <= context.log.commit else { return false }
+            let outcome: Origins.Outcome? = context.log.replica.answer(to: waiter.key).outcome
             if let outcome, waiter.level == .all, context.log.replica.index(of: outcome) > heldByAll
             {
                 return false
             }
             let status: Message.Reply.Status =
-                outcome != nil ? .done : answer == .refused ? .notPrimary : .expired
+                outcome != nil ? .done : .expired
             let (process, sequence): (ProcessID, UInt64) = (waiter.process, waiter.key.sequence)
             Self.reply(status, to: process, sequence: sequence, outcome: outcome, &context)
             return true
@@ -209,21 +188,11 @@ struct Sequencer: Sendable {
 
     private func refusal(of command: Command, _ context: Context) -> Message.Reply.Status? {
         if command.level == .durable, context.view?.isDurable == false { return .noStore }
-        if command.requiresPrimary {
-            guard context.isPrimary else { return .notPrimary }
-            let unapplied: Int = Int(context.log.head - context.log.replica.applied.index)
-            let coming: Int = context.log.chain.entries.suffix(unapplied).count {
-                $0.command?.requiresPrimary == true
-            }
-            if context.log.replica.unconfirmed.count + coming >= ConsensusLimits.unconfirmed {
-                return .busy
-            }
-        }
         return sequenced.count < ConsensusLimits.uncommitted ? nil : .busy
     }
 
     private func isKnown(_ key: CommandKey, _ context: Context) -> Bool {
-        contains(key) || context.log.replica.knows(key.origin, key.sequence)
+        contains(key) || context.log.replica.answer(to: key) != .unknown
     }
 
     @discardableResult private mutating func owe(

@@ -73,7 +73,7 @@ extension StorageWrite {
 /// ```
 struct StorageHeader: Sendable {
     var incarnation: UInt64
-    var policy: PartitionPolicy
+    var genesisPolicy: PartitionPolicy
     var genesis: Digest
     var promised: Epoch
     var commit: UInt64
@@ -85,7 +85,7 @@ struct StorageHeader: Sendable {
 
     func encoded(digest: ([UInt8]) -> Digest) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 192)
-        writer.put(UInt8(isStale ? 2 : 1), incarnation, policy, genesis, promised, commit)
+        writer.put(UInt8(isStale ? 2 : 1), incarnation, genesisPolicy, genesis, promised, commit)
         writer.put(headHash, snapshots)
         let blank: MessageHeader = MessageHeader(sender: 0, receiver: 0, epoch: .zero, roomTag: 0)
         writer.writeBlob(pendingBranch.map { Message.branch($0).encoded(blank) } ?? [])
@@ -102,7 +102,7 @@ extension StorageHeader {
         let version: UInt8 = try reader.read()
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         isStale = version == 2
-        (incarnation, policy, genesis) = try (reader.take(), reader.take(), reader.take())
+        (incarnation, genesisPolicy, genesis) = try (reader.take(), reader.take(), reader.take())
         (promised, commit) = try (reader.take(), reader.take())
         (headHash, snapshots) = try (reader.take(), reader.take())
         let branch: [UInt8] = try reader.readBlob(limit: body.count)
@@ -133,7 +133,9 @@ package struct RecoveredState: Sendable {
         }
         return replica.machine
     }
+}
 
+extension RecoveredState {
     /// Throws if any record is damaged or missing; `machine` is pristine.
     package init(
         _ stored: StoredState,

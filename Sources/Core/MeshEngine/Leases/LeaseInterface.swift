@@ -11,7 +11,7 @@ package enum LeaseCommand: Sendable {
     /// Renew the lease of this process's locks now.
     case renew
     /// Write a value that lasts until its owner ends. Answered by `completed`.
-    case write(RequestID, EphemeralWrite)
+    case write(RequestID, EphemeralWrite, terms: WriteTerms = WriteTerms())
     /// Delete the ephemeral values of an owner.
     case end(owner: UInt64)
 }

@@ -59,15 +59,11 @@ package struct StoredRoom: Sendable {
         )
     }
 
-    /// Returns the room without its secret, its addresses and its policy.
+    /// Returns the room without its secret and its addresses.
     package func afterLeaving(overwritingWith source: inout some SecretSource) -> StoredRoom {
-        let blank: RoomRecord = RoomRecord(
-            secret: RoomSecret(room: record.secret.room, counter: 0, secret: source.secret()),
-            name: record.name,
-            addresses: [],
-            // The file cannot omit a policy.
-            policy: .available
-        )
+        var blank: RoomRecord = record
+        blank.secret = RoomSecret(room: record.secret.room, counter: 0, secret: source.secret())
+        blank.addresses = []
         let next: StoredRoom = StoredRoom(
             former: blank,
             encodedRemovals: afterRemoval().encodedRemovals
@@ -106,8 +102,6 @@ package struct StoredRoom: Sendable {
             merged.roster?.merge(known)
         }
         try merged.roster?.merge(removals: encodedRemovals)
-        // Leaving has reset the record's policy, and the room would refuse a node that demands that one.
-        if standing == .left { merged.policy = nil }
         return merged
     }
 }

@@ -16,7 +16,7 @@ extension Consensus where Machine == RoomState {
     ) {
         let room: RoomID = record.secret.room
         var settings: ConsensusConfiguration = ConsensusConfiguration(room: room)
-        settings.policy = record.policy
+        settings.genesisPolicy = record.genesisPolicy
         settings.paces = CommandType.paces
         settings.verifiesOwnCommands = false
         settings.retention = configuration.retention

@@ -24,6 +24,9 @@ final class RoomRuntime {
     private var profileSequence: UInt64 = 0
     private var leases: Leases = Leases()
     private var upkeep: Upkeep = Upkeep()
+    private(set) var standing: PolicyTracker
+    /// The view that this process has last tried to make primary by itself.
+    private var revivedView: Epoch?
 
     init(
         record: RoomRecord,
@@ -38,6 +41,7 @@ final class RoomRuntime {
         self.identity = identity
         self.configuration = configuration
         base = record
+        standing = PolicyTracker(chosen: record.policy)
         consensus = Consensus(
             of: record,
             process: process,
@@ -65,11 +69,14 @@ final class RoomRuntime {
         consensus.resume(promised: promised, now: now)
     }
 
-    var deadline: Instant? { earliest(upkeep.deadline, leases.deadline) }
+    var deadline: Instant? {
+        earliest(earliest(upkeep.deadline, leases.deadline), standing.deadline)
+    }
 
     // MARK: The record
 
     var id: RoomID { base.secret.room }
+    private(set) lazy var fenceRoom: UInt64 = Hash.digest(.entry, id.bytes).words.0
     var name: String { base.name }
     var knowsAddresses: Bool { !base.addresses.isEmpty }
     /// The digest of the roster that was stored when the stay began.
@@ -79,7 +86,8 @@ final class RoomRuntime {
         var record: RoomRecord = base
         record.roster = roster
         record.secret = roster?.secret ?? base.secret
-        if consensus.genesis != nil { record.policy = consensus.policy }
+        record.policy = standing.chosen
+        if consensus.genesis != nil { record.genesisPolicy = consensus.genesisPolicy }
         record.isTemporary = process.kind == .temporary
         return record
     }
@@ -100,7 +108,9 @@ final class RoomRuntime {
     var summary: ViewSummary? {
         guard let view = consensus.view else { return nil }
         var suspension: ViewSummary.Suspension?
-        if case .suspended(let have, let need)? = consensus.suspension {
+        if standing.awaitsPrimary || consensus.role == .suspended,
+            case .suspended(let have, let need) = consensus.shortage
+        {
             suspension = ViewSummary.Suspension(have: have, need: need)
         }
         return ViewSummary(
@@ -114,10 +124,37 @@ final class RoomRuntime {
     }
 
     func mayBeWithMajority(_ node: NodeID) -> Bool {
-        let isSuspended: Bool = consensus.role == .suspended
         let isPrimary: Bool = consensus.view?.primary == true
         let isHere: Bool = consensus.view?.members.contains { $0.process.nodeID == node } == true
-        return consensus.policy.isMajority && (isSuspended || !isPrimary && !isHere)
+        return standing.policy.isMajority && (standing.awaitsPrimary || !isPrimary && !isHere)
+    }
+
+    /// Follows the policy and the view, and returns whether that has changed what callers can expect.
+    func updateStanding(now: Instant) -> Bool {
+        let before: PolicyTracker = standing
+        standing.update(consensus, now: now)
+        return standing.chosen != before.chosen || standing.awaitsPrimary != before.awaitsPrimary
+    }
+
+    /// As leader, makes a view primary whose missing votes ended with processes that had no disk.
+    ///
+    /// With all members in the view, no other side can be primary, and no better log exists.
+    func revive(with roster: Roster?, now: Instant) {
+        guard consensus.role == .leader, consensus.isCutOff, let view = consensus.view,
+            view.epoch != revivedView, let roster, !roster.isOpen || !knowsAddresses,
+            !consensus.required.contains(where: \.isDurable)
+        else { return }
+        let present: Set<NodeID> = Set(view.members.map(\.process.nodeID))
+        let expected: [NodeID] = roster.permanentMembers.filter(roster.members.contains)
+        // A temporary member that is only away may still hold a vote.
+        let guests: [ProcessID] = consensus.machine.members.map(\.process).filter {
+            $0.kind == .temporary
+        }
+        guard (expected + guests.map(\.nodeID)).allSatisfy(present.contains),
+            view.members.contains(where: { $0.process.kind != .temporary })
+        else { return }
+        revivedView = view.epoch
+        consensus.adoptPrimary(now: now)
     }
 
     /// Returns whether the other voters are too few to form a view without a node's consent.
@@ -199,13 +236,20 @@ final class RoomRuntime {
         _ command: RoomCommand,
         session: SessionID,
         level: WriteLevel = .majority,
+        terms: WriteTerms = WriteTerms(),
         for request: RequestID?,
         now: Instant
     ) -> SubmitFailure? {
-        let record: MeshConsensus.Command = MeshConsensus.Command(
+        if command.type == .endSession, command.demandsPrimary, standing.isCutOff {
+            return .refused(.notPrimary)
+        }
+        let isFinal: Bool =
+            command.demandsPrimary || !terms.fences.isEmpty
+            || command.isPromise && terms.isFinal ?? standing.writesAreFinal
+        var record: MeshConsensus.Command = MeshConsensus.Command(
             type: command.type.rawValue,
             level: needsDisk(command, in: session) ? .durable : level,
-            requiresPrimary: command.demandsPrimary,
+            requiresPrimary: isFinal,
             origin: Origin(process),
             sequence: operations.nextSequence,
             acknowledgedUpTo: operations.acknowledgedUpTo,
@@ -213,6 +257,7 @@ final class RoomRuntime {
             payload: command.payload,
             signature: []
         )
+        record.fences = terms.fences
         do {
             operations.submitted(try consensus.submit(record, now: now), request: request)
             if command.type == .setProfile { profileSequence = record.sequence }
@@ -262,7 +307,7 @@ final class RoomRuntime {
         case .unlock(let request):
             if !leases.locks.release(request) { return .lock(request, .ended(.released)) }
         case .renew: leases.renewal.hurry()
-        case .write(let request, let write): leases.values.willWrite(write, request: request)
+        case .write(let request, let write, _): leases.values.willWrite(write, request: request)
         case .end(let owner): leases.values.end(owner: owner)
         }
         return nil
@@ -295,12 +340,20 @@ final class RoomRuntime {
         let review: LockClient.Review = leases.review(
             observer.seen,
             status,
-            adding: hostRefusals + upkeep.expiries(in: observer.seen),
+            adding: standing.corrections(for: observer.seen) + hostRefusals
+                + upkeep.expiries(in: observer.seen),
             now: now
         )
         for correction in review.corrections {
+            // Nobody is promised anything by a correction.
             guard
-                sequence(correction.command, session: correction.session, for: nil, now: now) == nil
+                sequence(
+                    correction.command,
+                    session: correction.session,
+                    terms: WriteTerms(isFinal: false),
+                    for: nil,
+                    now: now
+                ) == nil
             else { break }
             leases.lastSequence = operations.nextSequence - 1
         }

@@ -9,7 +9,7 @@ import MeshWire
 /// listed as a conflict. For a process of the losing view its own branch is the authority on where it
 /// takes part, unless it has joined in a later view of the winner's. Without the common state,
 /// ``RevisionComparison`` tells who changed what.
-/// Ephemeral values and locks are not compared: the winner's stay.
+/// Ephemeral values, locks, the policy and ``FinalWrites`` are not compared: the winner's stay.
 struct RoomMerge: MergePlanner {
     let base: RoomState?
     let ours: RoomState
@@ -53,6 +53,7 @@ struct RoomMerge: MergePlanner {
     }
 
     private var values: ValueMerge { tables.rules }
+    private var finals: FinalWrites { tables.rules.finals }
 
     /// The winner's sessions that stay, and those that come.
     private var remainingSessions: [RoomSession] {
@@ -101,7 +102,10 @@ struct RoomMerge: MergePlanner {
                 }
                 .map { .init(participant: $0.id, isRemoval: false) }
             let remains: Bool = changes.isEmpty || changes.left.count < session.participants.count
-            if ending == .contested, remains {
+            if finals.protects(session) {
+                // It ends only if these were its last participants, and no disk keeps it.
+                if !changes.isEmpty { departures.append(changes) }
+            } else if ending == .contested, remains {
                 surfaceEnding(of: session, isKept: true)
                 if !changes.isEmpty { departures.append(changes) }
             } else {
@@ -132,7 +136,8 @@ struct RoomMerge: MergePlanner {
     /// A session that the winner lacks: it ended it, or never had it.
     private mutating func bring(_ session: RoomSession) {
         let ending: RevisionComparison.Ending = ending(of: session, missingOn: .winner)
-        guard ending != .endedIt else { return }
+        guard ending != .endedIt, !finals.protects(session) || finals.hasUnmergedWrites(session)
+        else { return }
         if let holder = ours.session(inSlot: session.slot), !patch.ended.contains(holder.id) {
             // One session has the slot, and it is the winner's (`40-groupactivities.md` §3.1).
             if base?.session(session.id) == nil,
@@ -235,7 +240,8 @@ struct RoomMerge: MergePlanner {
     }
 
     private mutating func replayCommands(of session: RoomSession, into mine: RoomSession) {
-        guard let log = LogReplay(of: session.log, into: mine.log, history: revisions.history)
+        guard finals.hasUnmergedWrites(session),
+            let log = LogReplay(of: session.log, into: mine.log, history: revisions.history)
         else { return }
         patch.replays.append(.init(session: mine.id, log: log))
     }
@@ -440,7 +446,7 @@ struct RoomMerge: MergePlanner {
             return values.hasConflicts(in: session)
                 ? .conflict : keeps(session) ? .applied : .superseded
         case .importValues, .putEphemeral, .removeEphemeral, .requestLock, .releaseLock,
-            .expireLocks:
+            .expireLocks, .setPolicy:
             return .superseded
         case .expire, .setOptions, .giveLead, .takeLead, .setLeadMode: return .superseded
         case .put, .compareAndSet, .delete, .add, .insert, .withdraw: return .superseded

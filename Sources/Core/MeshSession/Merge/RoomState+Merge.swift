@@ -63,6 +63,13 @@ extension RoomState {
         }
         for changes in patch.sessions { take(changes, at: position) }
         for replay in patch.replays { take(replay.log, into: replay.session, at: position) }
+        // Should this side lose a later merge, it passes these changes on.
+        let written: [SessionID] =
+            started.filter { $0.writes != WriteHistory() }.map(\.id) + replaced.map(\.session)
+            + patch.sessions.filter { !$0.values.isEmpty }.map(\.id) + patch.replays.map(\.session)
+        for index in written.compactMap({ sessionIndex($0) }) where rules.tracksWrites {
+            sessions[index].writes.record(isFinal: false, at: position)
+        }
         // Only after the joins: a session ends with its last participant, and its values with it.
         for member in members
         where !member.isPresent && buried.contains(member.process.tag) {

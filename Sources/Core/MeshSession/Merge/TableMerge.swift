@@ -34,6 +34,7 @@ struct TableMerge: Sendable {
     // MARK: Tasks
 
     mutating func merge(_ session: RoomSession, into mine: RoomSession, from before: RoomSession?) {
+        guard rules.finals.hasUnmergedWrites(session) else { return }
         let pair: SessionPair = SessionPair(
             ours: mine,
             theirs: session,
@@ -48,13 +49,21 @@ struct TableMerge: Sendable {
         tables.append(TableChanges(of: mine, from: session.id))
     }
 
-    /// Takes over a session of the loser's, without its ephemeral values.
+    /// Takes over a session of the loser's, without its ephemeral values and its final ones.
     mutating func bring(_ session: RoomSession) {
         var changes: TableChanges = TableChanges(of: session, from: session.id)
         var freed: Int = 0
-        for entry in session.values.ephemeralEntries {
+        let final: [ValueTable.Entry] =
+            session.writes.hasFinalWrites ? session.values.entries.filter(\.value.isFinal) : []
+        for entry in session.values.ephemeralEntries + final {
+            // A rival primary's value is written again, so that later merges take it along.
+            let isKept: Bool = entry.value.isFinal && !rules.finals.areSettled
             changes.propose(
-                .init(key: entry.key, content: nil, author: .zero),
+                .init(
+                    key: entry.key,
+                    content: isKept ? entry.value.content : nil,
+                    author: isKept ? entry.value.author : .zero
+                ),
                 limits: limits,
                 space: &freed
             )

@@ -35,6 +35,7 @@ struct ValueMerge: Sendable {
     /// Counters that the loser added to; an equal sum does not mean that the winner did the same.
     private var incremented: Set<ValueSlot> = []
     private let repeated: RepeatedChanges
+    let finals: FinalWrites
     /// The keys that the loser's commands name; nobody asks for the fates of others.
     private var named: Set<ValueSlot> = []
     private var fates: [ValueSlot: MergeOutcome] = [:]
@@ -45,6 +46,7 @@ struct ValueMerge: Sendable {
         hasBase = branch.base is RoomState
         revisions = RevisionComparison(history: branch.history)
         repeated = RepeatedChanges(branch.repeated)
+        finals = FinalWrites(branch)
         for command in branch.commands.map(\.command) {
             let change: RoomCommand? = try? RoomCommand(
                 type: command.type,
@@ -79,7 +81,9 @@ struct ValueMerge: Sendable {
 
     /// Lists a value that is lost together with its session.
     mutating func lose(_ change: ValueDifference.Change, with session: SessionID, isLosers: Bool) {
-        guard let value = change.new?.lasting else { return }
+        guard let value = change.new?.lasting,
+            !isLosers || !finals.isFinal(value, in: ValueSlot(session, change.key))
+        else { return }
         list(session, change.key, change.old?.lasting, kept: nil, lost: value)
         if isLosers { record(.conflict, of: change.key, in: session) }
     }
@@ -94,6 +98,8 @@ struct ValueMerge: Sendable {
     /// Returns the change to the winner's session, and lists what it leaves out.
     mutating func merge(_ key: String, in pair: SessionPair) -> RoomPatch.Value? {
         let theirs: StoredValue? = pair.theirs.values[key]?.lasting
+        let slot: ValueSlot = ValueSlot(pair.theirs.id, key)
+        guard !finals.isFinal(theirs, in: slot) else { return nil }
         let ours: StoredValue? = pair.ours.values[key]?.lasting
         let old: StoredValue? = pair.base[key]?.lasting
         let isSameSession: Bool = pair.theirs.startedAt == pair.ours.startedAt
@@ -101,7 +107,6 @@ struct ValueMerge: Sendable {
         if isSameSession, theirs == nil || theirs != old {
             decision = decideRepeated(ours: ours, theirs: theirs)
         }
-        let slot: ValueSlot = ValueSlot(pair.theirs.id, key)
         switch decision
             ?? (hasBase
                 ? decide(slot, old: old, ours: ours, theirs: theirs)

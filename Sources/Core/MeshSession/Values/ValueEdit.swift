@@ -24,8 +24,8 @@ package struct ValueEdit: Hashable, Sendable {
         return edits
     }
 
-    func update(version: Position, author: ParticipantID) -> ValueTable.Update {
-        (key, value.map { StoredValue(content: .bytes($0), version: version, author: author) })
+    func update(version: Position, by writer: ValueWriter) -> ValueTable.Update {
+        (key, value.map { writer.value(.bytes($0), version: version) })
     }
 
     func encode(into writer: inout ByteWriter) {

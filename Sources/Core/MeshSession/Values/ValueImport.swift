@@ -62,9 +62,9 @@ struct ValueImport: Sendable {
         table = base
     }
 
-    mutating func add(_ edits: [ValueEdit], _ paging: Paging) {
+    mutating func add(_ edits: [ValueEdit], by writer: ValueWriter, _ paging: Paging) {
         partCount &+= 1
-        table.apply(edits.map { $0.update(version: .zero, author: owner) }, paging)
+        table.apply(edits.map { $0.update(version: .zero, by: writer) }, paging)
     }
 
     /// Returns the session's table after a commit, given its present one.

@@ -3,7 +3,7 @@ import MeshWire
 /// A key and its value, encoded as in a page.
 ///
 /// ```
-/// version position 24 · author 16 · isEphemeral u8 · key length u16 · key · content
+/// version position 24 · author 16 · flags u8 (1 ephemeral, 2 final) · key length u16 · key · content
 /// ```
 ///
 /// A version of zero is *pending*. It stands for the entry that will commit an import or a merge,
@@ -31,7 +31,7 @@ struct ValueRecord: Sendable {
         var writer: ByteWriter = ByteWriter(capacity: cost)
         writer.write(value.version)
         writer.write(value.author)
-        writer.write(flag: value.isEphemeral)
+        writer.write(UInt8(value.isEphemeral ? 1 : value.isFinal ? 2 : 0))
         writer.write(UInt16(key.utf8.count))
         writer.write(Array(key.utf8))
         writer.write(value.content)
@@ -40,7 +40,7 @@ struct ValueRecord: Sendable {
 
     var byteCount: Int { range.count }
     var key: ArraySlice<UInt8> { Self.key(in: bytes, at: range.lowerBound) }
-    var isEphemeral: Bool { bytes[range.lowerBound + Self.flagOffset] != 0 }
+    var isEphemeral: Bool { bytes[range.lowerBound + Self.flagOffset] == 1 }
     var totals: ValueTotals { ValueTotals(cost: cost, isEphemeral: isEphemeral) }
     var isPending: Bool { version == .zero }
 
@@ -69,9 +69,9 @@ struct ValueRecord: Sendable {
     static func read(_ reader: inout ByteReader) throws(WireError) -> ValueTable.Entry {
         let version: Position = try reader.readPosition()
         let author: ParticipantID = try reader.read()
-        let isEphemeral: Bool = try reader.readFlag()
+        let flags: UInt8 = try reader.read()
         let length: Int = Int(try reader.read(UInt16.self))
-        guard length <= Limits.keyBytes,
+        guard flags <= 2, length <= Limits.keyBytes,
             let key = String(validUTF8: try reader.readBytes(length)[...])
         else { throw .invalid(at: reader.offset) }
         var value: StoredValue = StoredValue(
@@ -79,7 +79,8 @@ struct ValueRecord: Sendable {
             version: version,
             author: author
         )
-        value.isEphemeral = isEphemeral
+        value.isEphemeral = flags == 1
+        value.isFinal = flags == 2
         return ValueTable.Entry(key: key, value: value)
     }
 

@@ -31,8 +31,6 @@ package struct Observation: Sendable {
     package var voter: UInt64
     /// Whether its disk may have lost something, so that it votes only together with all others.
     package var isStale: Bool = false
-    /// Whether it keeps a branch whose merge has not committed.
-    package var hasPendingBranch: Bool = false
     /// What it is in its room.
     package var role: Role
     /// The highest epoch it promised.
@@ -106,7 +104,6 @@ extension Observation {
             appliedHash: consensus.appliedHash,
             stateHash: hashingState ? SipHash.hash(consensus.machine.snapshot()) : nil
         )
-        hasPendingBranch = consensus.hasPendingBranch
         follows = view.flatMap { consensus.position(at: $0.start.index &- 1) }
         guard var later = follows, applied.index <= later.index + 8 else { return }
         while head.index - later.index < 64, let before = consensus.position(at: later.index &- 1) {

@@ -1,5 +1,5 @@
 import MeshConsensus
-import MeshWire
+package import MeshWire
 
 /// Primary views that commit stand in one line, each with all that earlier ones committed (§15, 24).
 package struct PrimaryChain: Sendable {
@@ -10,6 +10,15 @@ package struct PrimaryChain: Sendable {
     private var committed: [Epoch: UInt64] = [:]
 
     package init() {}
+
+    /// Returns whether a primary view is known to have committed an entry, in that view or after it.
+    package func hasCommitted(_ position: Position, _ branches: Branches) -> Bool {
+        if position.index <= committed[position.epoch] ?? 0 { return true }
+        // order: only tested for a match
+        return committed.keys.contains {
+            $0 > position.epoch && position.index <= branches.path(to: $0)[position.epoch] ?? 0
+        }
+    }
 
     package mutating func check(_ seen: Observation, _ branches: Branches) throws(Violation) {
         guard let view = seen.view, view.primary, !view.forced, seen.commit.epoch == view.epoch,

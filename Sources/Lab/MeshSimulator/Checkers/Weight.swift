@@ -1,36 +1,23 @@
 package import MeshConsensus
 import MeshWire
 
-/// Whether a healed room that follows the majority can go on at all (`30-consensus.md` §13, recoverable).
+/// Whether the processes of a healed room have the votes for a primary view.
 ///
-/// Only a process with a disk inherits the word of the one before it, so where too many crashed, restarted or not,
-/// nothing but a person's word helps. Legal is what this says, and no more.
+/// Only a process with a disk inherits its predecessor's vote, so after too many crashes only an adoption helps.
 package struct Weight: Sendable {
-    /// Whether no component of the live processes could form a view.
-    package let isLost: Bool
-    /// Whether the live processes are too few, even if none of them has noticed yet.
-    let lacksQuorum: Bool
+    package let lacksQuorum: Bool
 
-    /// Looks at the live core, all of it in reach of each other.
-    ///
-    /// `required` is what a view of each must outweigh; `nil` for one that has none to go on from.
+    /// Looks at the live core, all of it in reach of each other; `required` is what each must outweigh.
     package init(_ core: [(seen: Observation, required: [PrimaryConfiguration]?)]) {
-        // Where anybody leads, or goes on without the weight, nothing is lost.
-        let isGoingOn = core.contains { $0.seen.role == .leader || $0.seen.view?.forced == true }
-        let isMajority = core.contains { $0.seen.role == .suspended }
-        func isMet(_ required: PrimaryConfiguration, by processes: [Observation]) -> Bool {
-            required.isOutweighed(by: processes.filter { !$0.isStale }.map(\.voter))
-                || required.tags.allSatisfy(processes.map(\.voter).contains)
-        }
-        let sound = core.filter { _, required in
-            required.map { $0.allSatisfy { isMet($0, by: core.map(\.seen)) } } ?? false
-        }
-        let voters = sound.map(\.seen)
-        let required = sound.compactMap(\.required).flatMap(\.self)
-        let newest = required.filter(\.isCommitted).map(\.epoch).max() ?? .zero
+        let voters: [UInt64] = core.map(\.seen.voter)
+        let trusted: [UInt64] = core.filter { !$0.seen.isStale }.map(\.seen.voter)
+        let required: [PrimaryConfiguration] = core.flatMap { $0.required ?? [] }
+        let newest: Epoch = required.filter(\.isCommitted).map(\.epoch).max() ?? .zero
         lacksQuorum =
-            voters.isEmpty
-            || !required.allSatisfy { $0.epoch < newest || isMet($0, by: voters) }
-        isLost = isMajority && !isGoingOn && lacksQuorum
+            required.isEmpty
+            || !required.allSatisfy {
+                $0.epoch < newest || $0.isOutweighed(by: trusted)
+                    || $0.tags.allSatisfy(voters.contains)
+            }
     }
 }

@@ -23,6 +23,8 @@ struct ConsensusEndpoint: ~Copyable {
     /// The time of the latest input.
     private var clock: Instant = .zero
     private var wantsToJoin = false
+    /// Whether all commands and reads require the primary side; a survivor timeout needs an engine.
+    private let isFinal: Bool
     private var nextHello: Instant
     /// How long a process that looks for a room waits before it asks again.
     private var search = ConsensusEndpoint.firstSearch
@@ -59,6 +61,7 @@ struct ConsensusEndpoint: ~Copyable {
         isServer: Bool
     ) {
         self.disk = disk
+        isFinal = policy == .majority
         readsStale = planted == .staleReads
         let isSound = planted == .divergentState && node > 0
         var generator = SeededGenerator(seed: seed).stream(
@@ -72,12 +75,10 @@ struct ConsensusEndpoint: ~Copyable {
             incarnation: random,
             tag: SipHash.hash(words: [UInt64(node), random])
         )
-        var configuration = ConsensusConfiguration(room: .zero)
-        configuration.policy = policy
         let natural: UInt8 = Member.ability(of: process, isServer: isServer)
         consensus = Consensus(
             simulating: process,
-            configuration: configuration,
+            configuration: ConsensusConfiguration(room: .zero),
             ability: ability ?? natural,
             machine: RegisterMachine(planted: isSound ? nil : planted, filled: registers),
             seed: generator.next(),
@@ -110,13 +111,14 @@ struct ConsensusEndpoint: ~Copyable {
                 consensus.refused(by: peer.process, now: now)
             }
         case .read(let request, let level):
-            tickets[consensus.read(readsStale ? .local : level, now: now)] = request
+            let wanted: ReadLevel = isFinal && level == .linearizable ? .final : level
+            tickets[consensus.read(readsStale ? .local : wanted, now: now)] = request
         case .submit(let operation, let register, let request, let level, let requiresPrimary):
             sequence += 1
             let command = MeshConsensus.Command(
                 type: 1,
                 level: level,
-                requiresPrimary: requiresPrimary,
+                requiresPrimary: requiresPrimary || isFinal,
                 origin: Origin(process),
                 sequence: sequence,
                 payload: RegisterMachine.payload(operation, register: register),

@@ -117,16 +117,12 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             guard let view = process.consensus.view else { continue }
             if let obstacle = votes.obstacle(in: view, formerMembers: []) { return obstacle }
         }
-        // Sequenced by a primary that is no more, a command that requires one waits on.
-        let isPrimary = world.nodes.contains { $0.process?.consensus.isPrimary == true }
-        let due = pending.filter { item in  // order: only the least is looked at
-            if case .add(requiresPrimary: true) = item.value.request { isPrimary } else { true }
-        }
-        guard let waiting = due.min(by: { $0.key < $1.key }) else { return nil }
+        // order: only the least is looked at
+        guard let waiting = pending.min(by: { $0.key < $1.key }) else { return nil }
         let life = waiting.value.life
         let process = world.nodes[life.node].process
         return
-            "\(due.count) requests are unanswered; the first is \(waiting.value.request) "
+            "\(pending.count) requests are unanswered; the first is \(waiting.value.request) "
             + "from \(life): \(process?.consensus.diagnostics ?? "")"
     }
 
@@ -200,7 +196,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             world.note("\(event)", node: life.node)
             end(life)
         case .consensus(.applied(let position, let command, let result)):
-            note(command, at: position)
+            try note(command, at: position)
             try once.apply(command, result, at: position, history.branches)
         case .consensus(.roleChanged(let role)): world.note("role \(role)", node: life.node)
         case .consensus(.viewUsable):
@@ -215,7 +211,10 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
                 if over.contains(life) { return }
                 throw Violation("a command is answered once", "\(life) request \(request)")
             }
+            if case .failure(.suspended) = result { try finals.refuse(request) }
             guard case .success(let completion) = result else { return }
+            let isMarked: Bool = if case .add(requiresPrimary: true) = kind { true } else { false }
+            if isFinal || isMarked { try answerFinal(request, at: completion.position, to: life) }
             var reader = ByteReader(completion.result.raw)
             if let before = try? reader.read(UInt64.self) {  // early answers have no result
                 history.answer(request * 4, .held(before), at: completion.position)
@@ -233,6 +232,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             }
             report.figures.reads += 1
             try reads.end(request, at: position)
+            if isFinal { try answerFinal(request, at: position, to: life) }
             guard let process = world.nodes[life.node].process else { return }
             for (offset, register) in registers.enumerated() {
                 let number = process.consensus.machine.value(register)
@@ -246,10 +246,12 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
     }
 
     /// The log shows where a command takes effect, also where nobody hears of it.
-    private func note(_ command: MeshConsensus.Command, at position: Position) {
+    private func note(_ command: MeshConsensus.Command, at position: Position) throws(Violation) {
         guard appliedThrough[position.epoch] ?? 0 < position.index else { return }
         appliedThrough[position.epoch] = position.index
-        if let request = requests[command.payload] { history.apply(request * 4, at: position) }
+        guard let request = requests[command.payload] else { return }
+        history.apply(request * 4, at: position)
+        try finals.apply(request)
     }
 
     private func complete(_ kind: Request, _ completion: Completion, _ life: Life) throws(Violation)
@@ -358,6 +360,7 @@ package final class ConsensusRun: SimulationRun<ConsensusProcess> {
             history.call(id * 4 + UInt64(offset), .read, on: register, by: life(index))
         }
         reads.begin(id)
+        finals.begin(read: id)
         turn.append(.read(request: id))
     }
 

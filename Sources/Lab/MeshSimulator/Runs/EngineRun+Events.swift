@@ -18,6 +18,7 @@ extension EngineRun {
             guard case .success(let position) = result else { return }
             report.figures.reads += 1
             try reads.end(request, at: position)
+            if isFinal { try answerFinal(request, at: position, to: life) }
             look(request, life)
         case .messaging(.received(let batch)):
             try lifecycle.receive(from: batch.sender.id, at: life)
@@ -91,7 +92,9 @@ extension EngineRun {
             throw Violation("a command is answered once", "\(life) request \(request)")
         }
         if joining[life.node] == request { joining[life.node] = nil }
+        if case .failure(.refused(.suspended)) = result { try finals.refuse(request) }
         guard case .success(let committed) = result else { return }
+        if isFinal, kind.isValueWrite { try answerFinal(request, at: committed.position, to: life) }
         switch committed.result {
         case .refused(.versionMismatch(let current)):
             let outcome = current == nil ? Linearizability.Outcome.held(0) : .refused
@@ -170,14 +173,20 @@ extension EngineRun {
             .logReplaced, .sessionChanged, .moveRefused, .playbackChanged:
             break
         case .conflictFound(let conflict):
+            guard !isFinal || finals.isVoid || conflict.subject != .value else {
+                throw Violation(
+                    FinalAnswers.invariant,
+                    "a merge lists '\(conflict.key)' as a conflict"
+                )
+            }
             conflicts.record(conflict, at: life)
             changes.didListConflict(conflict.key)
             noteResolution(conflict, life)
         case .valueChanged(_, let key, let stored, _):
-            note(stored)
+            try note(stored)
             try checkImport(of: key, life)
         case .valuesReplaced(_, let old, let new):
-            for change in ValueDifference(from: old, to: new) { note(change.new) }
+            for change in ValueDifference(from: old, to: new) { try note(change.new) }
         }
     }
 
@@ -193,11 +202,15 @@ extension EngineRun {
     }
 
     /// The log shows where a write takes effect, also where nobody hears of it.
-    private func note(_ stored: StoredValue?) {
+    private func note(_ stored: StoredValue?) throws(Violation) {
         guard let stored, case .bytes(let bytes) = stored.content,
             let number = Self.number(bytes), let request = requests[number]
         else { return }
         history.apply(request, at: stored.version)
+        try finals.apply(request)
+        guard !isFinal || finals.isVoid || stored.isFinal else {
+            throw Violation(FinalAnswers.invariant, "a merge has written \(number)")
+        }
     }
 
     private func note(_ phase: RoomPhase, _ life: Life) throws(Violation) {

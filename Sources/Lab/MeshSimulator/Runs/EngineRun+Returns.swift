@@ -42,10 +42,6 @@ extension EngineRun {
     /// Resumes a stored room with what an inviter has granted, as a node does.
     func resume(_ life: Life, granted: RoomRecord) throws(Violation) {
         let record: RoomRecord = try returning.resume(life, granted: granted)
-        // The refusal itself would show only if no later fault took the node out again.
-        if let demanded = record.policy, demanded != policy {
-            throw Violation("a stored room can be resumed", "\(life) demands another policy")
-        }
         records[life.node] = record
         try rejoin(life.node)
     }

@@ -23,8 +23,9 @@ extension EngineRun {
             let request = takeRequest(index, .read)
             remark = "read"
             reads.begin(request)
+            finals.begin(read: request)
             history.call(request, .read, on: Self.register(Self.sharedKey), by: life(index))
-            try perform(.read(request, .linearizable), on: index)
+            try perform(.read(request, isFinal ? .final : .linearizable), on: index)
         case 6 where draw.happens(0.02) && leavers.isEmpty && core().count > 1:
             try useSessions(index, process)
             remark = "leave the room"

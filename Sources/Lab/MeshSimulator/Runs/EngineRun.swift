@@ -15,6 +15,13 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         case withdraw(AttachmentID)
         /// The answer to this one is looked for in ``answers``.
         case control
+
+        var isValueWrite: Bool {
+            switch self {
+            case .write, .compareAndSet, .create, .change: true
+            case .read, .withdraw, .control: false
+            }
+        }
     }
 
     var pending: [UInt64: (life: Life, request: Request)] = [:]
@@ -221,15 +228,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     private func unfinishedCall(of process: EngineProcess?) -> String? {
         let calls: [ClientCalls.Call] =
             process?.client?.calls.pending.sorted { $0.key < $1.key }.map(\.value) ?? []
-        return calls.first {
-            // Only the primary side can end a session; elsewhere the API's timeout ends that call.
-            if case .submit(let command) = $0, command.demandsPrimary {
-                process?.isPrimary == true
-            } else {
-                true
-            }
-        }
-        .map { "\($0)" }
+        return calls.first.map { "\($0)" }
     }
 
     /// Waits for the calls that end only after a grace period, such as sends to a crashed node.

@@ -127,7 +127,18 @@ package struct RegisterMachine: StateMachine {
         let base = branch.base as? RegisterMachine
         var fates: [UInt64: MergeOutcome] = [:]
         var writer = ByteWriter()
-        for (register, value) in theirs.registers {
+        let abandoned: [(Operation, register: UInt64)] = branch.abandoned.compactMap {
+            try? Self.operation($0.payload)
+        }
+        let written: [UInt64] = branch.commands.compactMap {
+            try? Self.operation($0.command.payload).register
+        }
+        for (register, var value) in theirs.registers {
+            // What only final commands have done to a register stays out of the merge.
+            for case (.add(let amount), register) in abandoned { value &-= amount }
+            if abandoned.contains(where: { $0.register == register }), !written.contains(register) {
+                continue
+            }
             let ours = self.value(register)
             let old = base?.value(register)
             guard value != old, value != ours else { continue }

@@ -38,7 +38,7 @@ package class SimulationRun<Process: MeshProcess> {
     var history = ClientHistory()
     private var holders = Holders()
     private var primaries = PrimaryChain()
-    private var single = SingleHistory()
+    var finals: FinalAnswers = FinalAnswers()
 
     private let chance: SeededGenerator
     private var played: [RunScript.Line] = []
@@ -266,16 +266,6 @@ package class SimulationRun<Process: MeshProcess> {
         try advance(to: swarm.safety.upperBound)
     }
 
-    /// The first process that knows the room says so, once it has had time to hear the others.
-    ///
-    /// Returns `false` if none is suspended by then, as when all that remain are still restarting.
-    private func adoptPrimary() throws(Violation) -> Bool {
-        try advance(to: world.time + .seconds(1))
-        guard let first = core().first(where: { $0.role == .suspended }) else { return false }
-        try adoptPrimary(first.life.node)
-        return true
-    }
-
     private func play(_ lines: [RunScript.Line]) throws(Violation) {
         for line in lines { try play(line) }
         try advance(to: swarm.safety.upperBound)
@@ -316,14 +306,14 @@ package class SimulationRun<Process: MeshProcess> {
         while world.nodes.contains(where: \.isPaused) {
             try advance(to: world.time + .milliseconds(20))
         }
-        let isDecided = try adoptIfLost()
         let healed = world.time
-        try converge(since: healed, isDecided: isDecided)
+        try converge(since: healed)
         report.figures.heals.append(world.time - healed)
         // What was begun before the heal, such as taking in one who died meanwhile, comes to its end.
         let quiet: Instant = try awaitLeavers(since: healed)
         try advance(to: max(world.time, quiet + .milliseconds(500)))
         try converge(since: healed)
+        try adoptIfLost()
         try checkStability()
         try finish()
         if let survivor = core().first?.life.node, let process = world.nodes[survivor].process {
@@ -337,17 +327,12 @@ package class SimulationRun<Process: MeshProcess> {
 
     /// Checks that the view of a converged core stays as it is.
     private func checkStability() throws(Violation) {
-        let before: [Observation] = core()
-        let view: Epoch? = before.first?.view?.epoch
+        let view: Epoch? = core().first?.view?.epoch
         let stability: Duration = options.seed % 16 == 0 ? Self.longStability : Self.stability
         try advance(to: max(end, world.time + stability))
-        let after: [Observation] = core()
-        if after.allSatisfy({ $0.view?.epoch == view }) { return }
-        // A branch whose merge was dropped is offered again, and merging it takes another view.
-        guard after.count(where: \.hasPendingBranch) < before.count(where: \.hasPendingBranch)
-        else { throw Violation(Convergence.stability, "view \(view ?? .zero) was replaced") }
-        try converge(since: world.time)
-        try checkStability()
+        guard core().allSatisfy({ $0.view?.epoch == view }) else {
+            throw Violation(Convergence.stability, "view \(view ?? .zero) was replaced")
+        }
     }
 
     /// Returns when the heal and all leaves were over; until then, the view may change for a leaver.
@@ -361,30 +346,33 @@ package class SimulationRun<Process: MeshProcess> {
         }
     }
 
-    /// Lets a person say that this is the room now, where those who had the weight are gone for good.
-    private func adoptIfLost() throws(Violation) -> Bool {
-        guard policy.isMajority, weight.isLost else { return false }
+    /// Lets a person make a `majority` room primary again, whose voters are gone for good.
+    private func adoptIfLost() throws(Violation) {
+        guard policy.isMajority, let first = core().first, first.view?.primary == false else {
+            return
+        }
         world.note("no component has the weight")
-        return try adoptPrimary()
+        try adoptPrimary(first.life.node)
+        try advance(to: world.time + .seconds(1))
+        try converge(since: world.time, needsPrimary: true)
     }
 
     /// Waits until the live core is one room with nothing unfinished.
-    ///
-    /// A node that was leaving at the heal takes its vote with it, and ignores a request to adopt.
-    private func converge(since healed: Instant, isDecided: Bool = true) throws(Violation) {
-        var size: Int = core().count
-        // After a crash just before the heal, the survivors are not suspended yet.
-        var mayAdopt: Bool = !isDecided && weight.lacksQuorum
+    private func converge(since healed: Instant, needsPrimary: Bool = false) throws(Violation) {
+        func lackOfPrimary() -> String? {
+            guard core().first?.view?.primary == false, needsPrimary || !weight.lacksQuorum else {
+                return nil
+            }
+            return "the room has the votes, but is not primary"
+        }
         let limit: Instant = healed + Self.healLimit
-        while let obstacle = Convergence().obstacle(core()) ?? unfinished()
+        while let obstacle = Convergence().obstacle(core()) ?? lackOfPrimary() ?? unfinished()
             ?? (world.time < limit ? awaitingGrace() : nil)
         {
             guard world.time < limit else {
                 throw Violation(Convergence.invariant, "\(obstacle); \(diagnosis)")
             }
             try advance(to: world.time + .milliseconds(20))
-            if core().count < size { (size, mayAdopt) = (core().count, true) }
-            if mayAdopt, try adoptIfLost() { mayAdopt = false }
         }
     }
 
@@ -418,6 +406,8 @@ package class SimulationRun<Process: MeshProcess> {
                 history.branches.note(view.epoch, after: before)
             }
             holders.check(seen)
+            try primaries.check(seen, history.branches)
+            if seen.view?.forced == true || cluster.hasRolledBack { finals.end() }
             if let view = seen.view, view.isDurable { durableViews.insert(view.epoch) }
         }
         for event in step.events { try handle(event, of: life) }
@@ -426,8 +416,6 @@ package class SimulationRun<Process: MeshProcess> {
         if let view = seen.view, epochsSeen.insert(view.epoch).inserted {
             world.note("view \(view.epoch) of \(view.members.count) at \(view.start)", node: index)
         }
-        try primaries.check(seen, history.branches)
-        if policy.isMajority { try single.check(seen) }
         try cluster.check(seen)
     }
 
@@ -474,6 +462,17 @@ package class SimulationRun<Process: MeshProcess> {
             stepsInSecond: stepsInSecond[index] - moved,
             nodes: swarm.nodes
         )
+    }
+
+    /// Whether all writes and reads are final.
+    var isFinal: Bool { policy == .majority }
+
+    /// Checks the answer to a final write or read.
+    func answerFinal(_ request: UInt64, at position: Position, to life: Life) throws(Violation) {
+        // A process that commits and leaves in one step is not observed in between.
+        let isUnobserved: Bool = world.nodes[life.node].process?.marks == nil
+        let isCommitted: Bool = isUnobserved || primaries.hasCommitted(position, history.branches)
+        try finals.answer(request, at: position, isCommitted: isCommitted)
     }
 
     /// Covers a process that forms a view alone and leaves in one step, so that it is never observed.

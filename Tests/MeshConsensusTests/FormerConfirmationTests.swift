@@ -3,9 +3,7 @@ import Testing
 
 @testable import MeshConsensus
 
-@Suite("Commands that require the primary — 30-consensus §8") struct ConfirmTests {
-    // MARK: One replica
-
+@Suite("Stored commands that waited for a confirmation") struct FormerConfirmationTests {
     private static let first = process(1)
     private static let second = process(2)
 
@@ -50,7 +48,8 @@ import Testing
         mutating func enter(
             _ members: [ProcessID] = [first, second],
             departed: [ProcessID] = [],
-            primary: Bool
+            primary: Bool,
+            rules: RulesVersion = RulesVersion(number: 1)
         ) {
             epoch = Epoch(counter: epoch.counter + 1, proposer: first.tag)
             let view = View(
@@ -61,7 +60,8 @@ import Testing
                 required: [],
                 start: Position(epoch: epoch, index: log.head + 1),
                 startHash: log.headHash,
-                primary: primary
+                primary: primary,
+                rules: rules
             )
             apply(.view(view))
         }
@@ -131,8 +131,8 @@ import Testing
         #expect(restored.unconfirmed == bench.replica.unconfirmed)
         #expect(restored.snapshot(genesis: .zero) == bytes)
         let position = Position(epoch: bench.epoch, index: bench.log.head + 1)
-        _ = restored.confirm(at: position)
-        _ = bench.replica.confirm(at: position)
+        _ = restored.confirmFormer(at: position)
+        _ = bench.replica.confirmFormer(at: position)
         #expect(restored.snapshot(genesis: .zero) == bench.replica.snapshot(genesis: .zero))
         #expect(restored.snapshot(genesis: .zero) != bytes)
         restored.unconfirmed += bench.replica.unconfirmed
@@ -142,7 +142,7 @@ import Testing
         }
     }
 
-    @Test("in a merge the winner's stay, the loser's are refused for good")
+    @Test("in a merge the winner's stay, and the first view of today's rules drops them")
     func merge() {
         var bench = Bench()
         bench.enter(primary: true)
@@ -174,71 +174,9 @@ import Testing
             )
         )
         #expect(bench.replica.unconfirmed.map(\.command.sequence) == [1])
-        #expect(bench.answer(7, of: Self.second) == .refused)
-        // A retry that comes later does nothing, also after a snapshot.
-        bench.apply(.command(theirs))
-        #expect(bench.replica.unconfirmed.map(\.command.sequence) == [1])
-        let bytes = bench.replica.snapshot(genesis: .zero)
-        let restored = try? Replica(restoring: bytes, machine: Ledger(), genesis: .zero)
-        #expect(restored?.origins == bench.replica.origins)
-    }
-
-    // MARK: Rooms
-
-    @Test("each has one effect and one answer through crashes, splits and loss", arguments: 1...4)
-    func rooms(_ seed: UInt64) throws {
-        var cluster = try formed(seed: seed, 5, loss: 0.05)
-        cluster.duplication = 0.1
-        for round in 0..<80 {
-            cluster.submit(round % 5, requiresPrimary: round % 2 == 0)
-            cluster.run(for: .milliseconds(15))
-            if round == 20 { cluster.groups = [0, 1, 1, 0, 1] }
-            if round == 45 { cluster.groups = [0, 0, 0, 0, 0] }
-            if round == 65 { cluster.crash(Int(seed % 5)) }
-        }
-        let live = cluster.live
-        let healed = cluster.run(within: .seconds(6)) { $0.isOneView(live) }
-        try #require(healed != nil, "\(cluster.describe(live)) \(cluster.failures)")
-        let isSettled = cluster.settle(live)
-        #expect(isSettled, "\(cluster.nodes[live[0]].consensus.diagnostics)")
-        let machine = cluster.nodes[live[0]].consensus.machine
-        #expect(!machine.hasDouble)
-        for write in cluster.acknowledged {
-            let count = machine.lines.count {
-                $0.origin == write.origin && $0.sequence == write.sequence
-            }
-            #expect(count == 1, "\(write)")
-        }
-        #expect(cluster.acknowledged.count > 40)
-        #expect(cluster.failures == [])
-    }
-
-    @Test("alone in its room a process confirms at once; a new leader confirms what is left")
-    func leaders() throws {
-        var alone = try formed(seed: 71, 1)
-        for _ in 0..<70 { alone.submit(0, requiresPrimary: true) }
-        alone.run(for: .milliseconds(50))
-        #expect(alone.acknowledged.count == 70)
-
-        var cluster = try formed(seed: 72, 5)
-        cluster.keepsEvents = true
-        cluster.run(for: .milliseconds(300))
-        let leader = try #require(cluster.leader(cluster.live))
-        let origin = (leader + 1) % 5
-        // The leader dies when its log has the command and nobody has its confirmation.
-        cluster.submit(origin, requiresPrimary: true)
-        let head = cluster.nodes[leader].consensus.head.index
-        let written = cluster.run(within: .seconds(1)) {
-            $0.nodes[origin].consensus.head.index > head
-        }
-        try #require(written != nil)
-        cluster.crash(leader)
-        let answered = cluster.run(within: .seconds(3)) { !$0.acknowledged.isEmpty }
-        #expect(answered != nil)
-        let index = cluster.acknowledged.first?.position.index ?? 0
-        #expect(index > head + 2, "its effect stands behind the view of the new leader")
-        let isSettled = cluster.settle(cluster.live)
-        #expect(isSettled)
-        #expect(cluster.failures == [])
+        bench.enter(primary: true, rules: .current)
+        bench.apply(.command(Self.command(3)))
+        #expect(bench.replica.unconfirmed.isEmpty)
+        #expect(bench.lines == [3])
     }
 }
