@@ -128,7 +128,7 @@ let commandTable: [CommandSpecification] = [
         ],
         examples: [
             "huddle up --detach",
-            "huddle up --detach --resume --server --room office --policy majority",
+            "huddle up --detach --resume --server --room office",
             "huddle up --room kitchen --name anna",
         ],
         options: [
@@ -137,7 +137,7 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--policy",
                 "POLICY",
-                "with --room: available (default) or majority",
+                "with --room: majority (default) or available",
                 choices: ["available", "majority"]
             ),
             .value(

@@ -123,14 +123,15 @@ enum UpCommand {
     /// The rule of a new room, as the options say.
     private static func policy(_ invocation: Invocation) throws(Failure) -> PartitionPolicy {
         let survivor = try invocation.duration("--survivor")
-        guard !invocation.has("--policy") || invocation.has("--room") else {
-            throw .usage("--policy applies only to a new room and requires --room", command: "up")
+        if let option = ["--policy", "--survivor"].first(where: invocation.has),
+            !invocation.has("--room")
+        {
+            throw .usage("\(option) applies only to a new room and requires --room", command: "up")
         }
         switch invocation.value("--policy") {
-        case "majority"?: return .majority(survivor: survivor)
-        case nil where survivor == nil, "available"? where survivor == nil: return .available
-        case nil, "available"?:
-            throw .usage("--survivor requires --policy majority", command: "up")
+        case "majority"?, nil: return .majority(survivor: survivor)
+        case "available"? where survivor == nil: return .available
+        case "available"?: throw .usage("--survivor requires --policy majority", command: "up")
         case let other?:
             throw .usage("--policy must be available or majority, not '\(other)'", command: "up")
         }
