@@ -123,7 +123,7 @@ final class ControlConnection {
         case .response(let tag, let written as WrittenValue):
             write(LineEncoder.response(written, to: tag))
         case .response(let tag, let values as StoredValues):
-            write(bulk: LineEncoder.listing(values.listing, to: tag))
+            write(bulk: LineEncoder.listing(values, to: tag))
         case .response(let tag, let export as ExportedValues):
             write(bulk: LineEncoder.export(export, to: tag))
         case .response(let tag, let body):

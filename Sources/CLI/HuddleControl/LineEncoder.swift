@@ -34,8 +34,10 @@ struct LineEncoder {
     }
 
     /// Returns one line in many pieces, so that its text is never in memory as a whole.
-    static func listing(_ listing: ValueListing, to tag: RequestTag) -> [OutputPiece] {
-        [OutputPiece(Array(#"{"ok":true,"values":["#.utf8))] + elements(of: listing)
+    static func listing(_ values: StoredValues, to tag: RequestTag) -> [OutputPiece] {
+        let state: String = values.isOutdated ? #""isOutdated":true,"# : ""
+        return [OutputPiece(Array(#"{"ok":true,\#(state)"values":["#.utf8))]
+            + elements(of: values.listing)
             + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
     }
 

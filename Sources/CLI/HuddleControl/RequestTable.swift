@@ -193,7 +193,9 @@ package enum RequestTable {
                 ),
                 session: fields.text("session"),
                 replace: fields.flag("replace"),
-                more: fields.flag("more")
+                more: fields.flag("more"),
+                mergeable: fields.flag("mergeable"),
+                fence: fields.text("fence")
             )
         case .setValue:
             .setValue(
@@ -204,7 +206,9 @@ package enum RequestTable {
                 expect: fields.text("expect"),
                 ifRevision: fields.text("ifRevision"),
                 encoding: fields.text("encoding"),
-                ephemeral: fields.flag("ephemeral")
+                ephemeral: fields.flag("ephemeral"),
+                mergeable: fields.flag("mergeable"),
+                fence: fields.text("fence")
             )
         case .deleteValue:
             .deleteValue(
@@ -212,7 +216,9 @@ package enum RequestTable {
                 session: fields.text("session"),
                 ifAbsent: fields.flag("ifAbsent"),
                 expect: fields.text("expect"),
-                ifRevision: fields.text("ifRevision")
+                ifRevision: fields.text("ifRevision"),
+                mergeable: fields.flag("mergeable"),
+                fence: fields.text("fence")
             )
         case .acquireLock:
             .acquireLock(

@@ -15,6 +15,14 @@ struct UnknownField {
         if let meant = unused.first(where: resembles) ?? synonym {
             throw ControlFailure("request", problem, hint: "did you mean '\(meant)'?", exit: 2)
         }
+        guard !resembles("fence") else {
+            throw ControlFailure(
+                "request",
+                problem + ", and would take effect even without the lock",
+                hint: "only 'values.set', 'values.delete' and 'values.import' take a fence",
+                exit: 2
+            )
+        }
         guard isCondition else { return problem + ", so it was ignored" }
         throw ControlFailure(
             "request",

@@ -24,6 +24,8 @@ enum UpCommand {
         configuration.interfaces = network.interfaces
         let role: ServerRole = try ServerRole(invocation, places: configuration.places)
         configuration.isServer = role.isServer
+        // The node writes for its clients, and each of them sends its own fences.
+        configuration.inheritedFences = []
         var tries: Int = 0
         while true {
             if let greeting = try useRunningNode(invocation, role) {

@@ -6,7 +6,7 @@ struct DirectWrites {
     private var pending: [Int] = []
     private var waiters: [(number: Int, continuation: CheckedContinuation<Void, Never>)] = []
 
-    /// Begins a request if it is a plain write to the room's values, and returns whether it did.
+    /// Begins a request if it is a lasting, unfenced write to the room's values, and returns whether it did.
     ///
     /// Anything else is left to a task, and so is a write with a mistake, which that reports.
     mutating func begin(
@@ -24,14 +24,17 @@ struct DirectWrites {
                 let old,
                 let revision,
                 let encoding,
-                let isEphemeral
-            ) = request, session ?? "room" == "room", isEphemeral != true,
+                let isEphemeral,
+                let mergeable,
+                let fence
+            ) = request, session ?? "room" == "room", isEphemeral != true, fence == nil,
             let bytes = try? ValueInfo.bytes(of: text, encoding: encoding),
             let expected = try? WriteConditions(ifAbsent: ifAbsent, value: old, revision: revision)
                 .single
         else { return false }
         let hasBegun: Bool = node.assumeIsolated {
-            $0.beginSharedWrite(of: key, to: bytes, if: expected) { result in
+            $0.beginSharedWrite(of: key, to: bytes, if: expected, mergeable: mergeable == true) {
+                result in
                 completion(result.map { WrittenValue(key: key, revision: $0.description) })
             }
         }

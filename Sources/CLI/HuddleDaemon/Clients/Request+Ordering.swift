@@ -41,12 +41,12 @@ extension Request {
     /// Whether it first reads the values that it then changes.
     private var readsBeforeWriting: Bool {
         switch self {
-        case .deleteValue(_, _, let ifAbsent, nil, nil): ifAbsent != true
-        case .setValue(_, _, _, let ifAbsent, let value, let revision, _, _),
-            .deleteValue(_, _, let ifAbsent, let value, let revision):
+        case .deleteValue(_, _, let ifAbsent, nil, nil, _, _): ifAbsent != true
+        case .setValue(_, _, _, let ifAbsent, let value, let revision, _, _, _, _),
+            .deleteValue(_, _, let ifAbsent, let value, let revision, _, _):
             [ifAbsent == true, value != nil, revision != nil].count { $0 } > 1
         // A large import takes many commands, which later writes must not overtake.
-        case .importValues(_, _, _, let more): more != true
+        case .importValues(_, _, _, let more, _, _): more != true
         default: false
         }
     }

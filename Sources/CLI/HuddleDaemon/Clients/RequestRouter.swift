@@ -195,9 +195,15 @@ actor RequestRouter: LoopActor {
                 prefix: prefix ?? "",
                 limit: limit ?? .max
             )
-        case .importValues(let part, let session, let replace, let more):
-            guard let batch = try collect(part, isLast: more != true) else { break }
-            return try await values.apply(batch, in: session, replacing: replace == true, client)
+        case .importValues(let part, let session, let replace, let more, let mergeable, let fence):
+            guard let batch = try collect(part, fence: fence, isLast: more != true) else { break }
+            return try await values.apply(
+                batch,
+                in: session,
+                replacing: replace == true,
+                mergeable: mergeable == true,
+                client
+            )
         case .setValue(
             let key,
             let text,
@@ -206,7 +212,9 @@ actor RequestRouter: LoopActor {
             let old,
             let revision,
             let code,
-            let ephemeral
+            let ephemeral,
+            let mergeable,
+            let fence
         ):
             let bytes: [UInt8] = try ValueInfo.bytes(of: text, encoding: code)
             let expected: WriteConditions = try .init(
@@ -221,15 +229,32 @@ actor RequestRouter: LoopActor {
                 in: session,
                 if: expected,
                 ownedBy: owner,
+                mergeable: mergeable == true,
+                under: FenceList(fence),
                 client
             )
-        case .deleteValue(let key, let session, let absent, let old, let revision):
+        case .deleteValue(
+            let key,
+            let session,
+            let absent,
+            let old,
+            let revision,
+            let mergeable,
+            let fence
+        ):
             let expected: WriteConditions = try .init(
                 ifAbsent: absent,
                 value: old,
                 revision: revision
             )
-            return try await values.delete(key, in: session, if: expected, client)
+            return try await values.delete(
+                key,
+                in: session,
+                if: expected,
+                mergeable: mergeable == true,
+                under: FenceList(fence),
+                client
+            )
         case .acquireLock(let name, let session, let milliseconds):
             let scope: Session = try await values.lockScope(session, client)
             return try await leases.acquire(
@@ -292,10 +317,15 @@ actor RequestRouter: LoopActor {
     }
 
     /// Adds a part to the import, and returns the whole after the last one.
-    private func collect(_ values: [ValueInfo], isLast: Bool) throws -> ImportBatch? {
+    private func collect(_ values: [ValueInfo], fence: String?, isLast: Bool) throws -> ImportBatch?
+    {
         try Task.checkCancellation()
         defer { if isLast { importBatch = ImportBatch(quota: services.values.importQuota) } }
-        try importBatch.add(values, within: node.assumeIsolated { $0.usage.emptySession })
+        try importBatch.add(
+            values,
+            fence: fence,
+            within: node.assumeIsolated { $0.usage.emptySession }
+        )
         return isLast ? importBatch : nil
     }
 }

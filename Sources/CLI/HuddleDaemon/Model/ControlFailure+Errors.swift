@@ -35,7 +35,10 @@ extension ControlFailure {
 
     /// The failure in the words of the control socket.
     private init(_ error: HuddleError) {
-        let exit: Int32 = error.kind == .timedOut ? 4 : 1
+        // A script must not take an unknown outcome for a refusal.
+        let isUnanswered: Bool =
+            error.kind == .timedOut || error.kind == .suspended && error.mayTakeEffect
+        let exit: Int32 = isUnanswered ? 4 : 1
         self.init(
             error.kind.code,
             error.description,

@@ -5,7 +5,8 @@ package enum EventKind: String, Sendable {
     case chat, joined, away, returned, left
     case inviteUsed, inviteBurned
     case view, merged, conflict, settled
-    case value, lockLost, notice, sample
+    case value, outdated, current
+    case lockLost, notice, sample
     case message, undelivered, receipt, gap
     case roomLeft, ended
 }

@@ -56,7 +56,9 @@ package enum Request: Encodable, Sendable {
         values: [ValueInfo],
         session: String? = nil,
         replace: Bool? = nil,
-        more: Bool? = nil
+        more: Bool? = nil,
+        mergeable: Bool? = nil,
+        fence: String? = nil
     )
     case setValue(
         key: String,
@@ -66,14 +68,18 @@ package enum Request: Encodable, Sendable {
         expect: String? = nil,
         ifRevision: String? = nil,
         encoding: String? = nil,
-        ephemeral: Bool? = nil
+        ephemeral: Bool? = nil,
+        mergeable: Bool? = nil,
+        fence: String? = nil
     )
     case deleteValue(
         key: String,
         session: String?,
         ifAbsent: Bool? = nil,
         expect: String?,
-        ifRevision: String?
+        ifRevision: String?,
+        mergeable: Bool? = nil,
+        fence: String? = nil
     )
     case acquireLock(name: String, session: String? = nil, timeoutMilliseconds: Int? = nil)
     case checkLock(lock: Int, confirm: Bool? = nil)

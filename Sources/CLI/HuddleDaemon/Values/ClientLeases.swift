@@ -7,6 +7,8 @@ package struct LockInfo: Codable, Sendable {
     /// The number by which the connection names the lock.
     package let lock: Int
     package let token: UInt64
+    /// Names this grant in writes that must not outlast it.
+    package let fence: String
     /// How long the lock is certain to be held; zero once it is lost.
     package let validMilliseconds: Int
 }
@@ -84,6 +86,7 @@ actor ClientLeases: LoopActor {
         LockInfo(
             lock: number,
             token: lock.token,
+            fence: lock.fence.description,
             validMilliseconds: isValid ? Int(lock.remaining.milliseconds) : 0
         )
     }

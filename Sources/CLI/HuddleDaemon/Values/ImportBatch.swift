@@ -28,6 +28,8 @@ final class ImportQuota: Sendable {
 /// The values of an import, which may take several requests because a line is short.
 struct ImportBatch: Sendable {
     private(set) var entries: [(key: String, value: [UInt8])] = []
+    /// The fences of all parts.
+    private(set) var fences: FenceList = FenceList()
     /// Keys are equal only if their bytes are.
     private var keys: Set<[UInt8]> = []
     private var byteCount: Int = 0
@@ -41,9 +43,10 @@ struct ImportBatch: Sendable {
         share = ImportQuota.Share(of: quota)
     }
 
-    mutating func add(_ values: [ValueInfo], within limits: Values.Usage) throws {
+    mutating func add(_ values: [ValueInfo], fence: String?, within limits: Values.Usage) throws {
         if let failure { throw failure }
         do {
+            try fences.add(fence, from: "'fence'")
             for value in values { try add(value, within: limits) }
         } catch {
             self = ImportBatch(quota: quota)

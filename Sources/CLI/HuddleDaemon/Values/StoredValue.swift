@@ -32,13 +32,21 @@ package struct StoredValue: LargeBody {
 
 /// The values of one state of the room; clients decode it as a ``ValueList``.
 package struct StoredValues: Encodable, Sendable {
+    private enum CodingKeys: CodingKey { case values, isOutdated }
+
     package let listing: ValueListing
+    /// Whether they begin a watch on a member that is cut off.
+    package var isOutdated: Bool = false
 
     package static func values(in part: ValueListing.Part) -> [StoredValue] {
         part.values.map { StoredValue(key: $0.key, value: $0.value) }
     }
 
     package func encode(to encoder: any Encoder) throws {
-        try ["values": listing.parts.flatMap(Self.values(in:))].encode(to: encoder)
+        var container: KeyedEncodingContainer<CodingKeys> = encoder.container(
+            keyedBy: CodingKeys.self
+        )
+        try container.encode(listing.parts.flatMap(Self.values(in:)), forKey: .values)
+        if isOutdated { try container.encode(true, forKey: .isOutdated) }
     }
 }

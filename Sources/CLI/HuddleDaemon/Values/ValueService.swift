@@ -9,10 +9,11 @@ struct ValueService: Sendable {
 
     /// A session's values, brought up to date unless the read is local.
     func read(_ name: String?, isLocal: Bool) async throws -> Values {
-        var session: Session = try await node.requireRoom().shared
-        if let name, name != "room" { session = try await sessions.find(name) }
+        let shared: Session = try await node.requireRoom().shared
+        // Only an up-to-date node can tell that a session does not exist.
         if !isLocal { try await node.catchUp() }
-        return session.values
+        guard let name, name != "room" else { return shared.values }
+        return try await sessions.find(name).values
     }
 
     func get(_ key: String, in session: String?, isLocal: Bool) async throws -> StoredValue {
@@ -37,16 +38,28 @@ struct ValueService: Sendable {
         in session: String?,
         if conditions: WriteConditions,
         ownedBy owner: Values.Owner?,
+        mergeable: Bool,
+        under fences: FenceList,
         _ client: Client
     ) async throws -> WrittenValue {
-        let values: Values = try await join(session, client)
-        let expected: Values.Expectation = try await conditions.expectation(for: key, in: values)
-        let revision: Revision =
-            if let owner {
-                try await values.set(key, to: bytes, if: expected, ownedBy: owner)
-            } else {
-                try await values.set(key, to: bytes, if: expected)
+        let values: Values = try await join(session, client, mergeable: mergeable)
+        let revision: Revision = try await fences.protect {
+            let expected: Values.Expectation = try await conditions.expectation(
+                for: key,
+                in: values,
+                mergeable: mergeable
+            )
+            guard let owner else {
+                return try await values.set(key, to: bytes, if: expected, mergeable: mergeable)
             }
+            return try await values.set(
+                key,
+                to: bytes,
+                if: expected,
+                ownedBy: owner,
+                mergeable: mergeable
+            )
+        }
         return WrittenValue(key: key, revision: revision.description)
     }
 
@@ -54,14 +67,24 @@ struct ValueService: Sendable {
         _ key: String,
         in session: String?,
         if conditions: WriteConditions,
+        mergeable: Bool,
+        under fences: FenceList,
         _ client: Client
     ) async throws -> WrittenValue {
-        let values: Values = try await join(session, client)
-        let expected: Values.Expectation = try await conditions.expectation(for: key, in: values)
-        if expected == .anything {
-            guard try await values.deletePresent(key) else { throw missing(key) }
-        } else {
-            try await values.delete(key, if: expected)
+        let values: Values = try await join(session, client, mergeable: mergeable)
+        try await fences.protect {
+            let expected: Values.Expectation = try await conditions.expectation(
+                for: key,
+                in: values,
+                mergeable: mergeable
+            )
+            if expected == .anything {
+                guard try await values.deletePresent(key, mergeable: mergeable) else {
+                    throw missing(key)
+                }
+            } else {
+                try await values.delete(key, if: expected, mergeable: mergeable)
+            }
         }
         return WrittenValue(key: key)
     }
@@ -71,10 +94,13 @@ struct ValueService: Sendable {
         _ batch: ImportBatch,
         in session: String?,
         replacing: Bool,
+        mergeable: Bool,
         _ client: Client
     ) async throws -> ImportedValues {
-        let values: Values = try await join(session, client, starting: true)
-        let result = try await values.import(batch.entries, isReplacing: replacing)
+        let values: Values = try await join(session, client, mergeable: mergeable, starting: true)
+        let result = try await batch.fences.protect {
+            try await values.import(batch.entries, isReplacing: replacing, mergeable: mergeable)
+        }
         return ImportedValues(
             imported: batch.entries.count,
             deleted: result.deleted,
@@ -92,10 +118,13 @@ struct ValueService: Sendable {
     private func join(
         _ name: String?,
         _ client: Client,
+        mergeable: Bool,
         starting: Bool = false
     ) async throws -> Values {
         try await client.holding(.room) {
             if let name, name != "room" {
+                // The primary side may have the session, and a refused write must not start a second one.
+                if !mergeable, (try? await sessions.find(name)) == nil { try await node.catchUp() }
                 return try await sessions.join(name, starting: starting).values
             }
             await node.waitForSharedSession()

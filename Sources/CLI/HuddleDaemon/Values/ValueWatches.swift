@@ -23,12 +23,21 @@ actor ValueWatches: LoopActor {
     nonisolated let loop: EventLoop
     private let node: Node
     private let rooms: RoomService
+    private let currency: WatchCurrency
     private var tasks: [Int: Task<Void, Never>] = [:]
+    private var feeds: [Int: ValueFeed] = [:]
+    /// Follows `currency` from the first watch on.
+    private var reporter: Task<Void, Never>?
+    /// What the client has been told last.
+    private var isOutdated: Bool = false
     private var lastNumber: Int = 0
     private var isClosed: Bool = false
 
     init(node: Node, rooms: RoomService) {
-        (self.node, self.rooms, loop) = (node, rooms, node.loop)
+        self.node = node
+        self.rooms = rooms
+        loop = node.loop
+        currency = WatchCurrency(node: node)
     }
 
     /// Sends the changes from now on; with `sendsInitial`, the response has the values from which they start.
@@ -37,7 +46,9 @@ actor ValueWatches: LoopActor {
         of values: Values,
         sendsInitial: Bool,
         for client: Client
-    ) async throws -> StoredValues? {
+    ) async throws -> ClientOutput.Body? {
+        await startReporting(to: client)
+        if await currency.beginWatch() { report(isOutdated: true, to: client) }
         let limit: Int = !sendsInitial ? 0 : selection.key == nil ? .max : 1
         let watch: Values.Watch = await values.watch(
             prefix: selection.start,
@@ -53,30 +64,70 @@ actor ValueWatches: LoopActor {
             )
         }
         lastNumber += 1
-        tasks[lastNumber] = Task { [lastNumber, feed = watch.feed, changes = watch.changes] in
-            await follow((feed, changes), selection, for: client)
-            tasks[lastNumber] = nil
+        // With this preference, a change is sent before any timer that is set after it fires.
+        tasks[lastNumber] = Task(executorPreference: loop) {
+            [lastNumber, feed = watch.feed, changes = watch.changes] in
+            await self.follow((feed, changes), selection, number: lastNumber, for: client)
         }
-        guard sendsInitial else { return nil }
+        guard sendsInitial else {
+            guard isOutdated else { return nil }
+            return JSON.record(["isOutdated": .bool(true)])
+        }
         // A single key's listing may hold a longer key instead.
         let isSelected: Bool =
             watch.initial.parts.first?.values.first.map { selection.contains($0.key) } == true
-        return StoredValues(listing: isSelected ? watch.initial : ValueListing())
+        return StoredValues(
+            listing: isSelected ? watch.initial : ValueListing(),
+            isOutdated: isOutdated
+        )
     }
 
     func close() {
         isClosed = true
         for number in tasks.keys.sorted() { tasks[number]?.cancel() }
+        reporter?.cancel()
+    }
+
+    private func startReporting(to client: Client) async {
+        guard reporter == nil else { return }
+        let updates: MailboxSequence<RoomUpdate> = await node.updates()
+        guard reporter == nil, !isClosed else { return }
+        reporter = Task {
+            await currency.follow(updates) { await self.reportChange(to: client) }
+        }
+    }
+
+    private func reportChange(to client: Client) async {
+        if await !currency.isOutdated {
+            // The missed changes come first. Only those of a large step take more than a turn to send.
+            repeat {
+                guard (try? await node.pause(for: .milliseconds(20))) != nil else { return }
+            } while feeds.values.contains(where: \.isInLargeStep)
+        }
+        report(isOutdated: await currency.isOutdated, to: client)
+    }
+
+    private func report(isOutdated: Bool, to client: Client) {
+        guard exchange(&self.isOutdated, with: isOutdated) != isOutdated, !tasks.isEmpty else {
+            return
+        }
+        client.link.send(.event(isOutdated ? .outdated : .current, JSON.object([])))
     }
 
     /// A watch of the room's values continues in the room that replaces an unused one.
     private func follow(
         _ first: (feed: ValueFeed, changes: MailboxSequence<ValueChange>),
         _ selection: Selection,
+        number: Int,
         for client: Client
     ) async {
+        defer {
+            tasks[number] = nil
+            feeds[number] = nil
+        }
         var next: (feed: ValueFeed, changes: MailboxSequence<ValueChange>)? = first
         while let (feed, changes) = next {
+            feeds[number] = feed
             guard await send(changes, of: feed, selection, to: client) else {
                 let failure: ControlFailure = ControlFailure(
                     "fellBehind",

@@ -22,9 +22,13 @@ struct WriteConditions {
     /// Returns the one condition that the room must check, or throws a conflict.
     ///
     /// Several are checked here; they still hold at the write if the revision has not changed.
-    func expectation(for key: String, in values: Values) async throws -> Values.Expectation {
+    func expectation(
+        for key: String,
+        in values: Values,
+        mergeable: Bool
+    ) async throws -> Values.Expectation {
         if let single { return single }
-        let current: Value? = try await values.current(key)
+        let current: Value? = try await values.current(key, mergeable: mergeable)
         guard let current, expectations == [.value(current.bytes), .revision(current.revision)]
         else {
             throw ValueError.conflict(current: current?.revision)
