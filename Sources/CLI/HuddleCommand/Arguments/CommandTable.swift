@@ -443,6 +443,12 @@ let commandTable: [CommandSpecification] = [
                 + "[KEY]'. Every write has a revision. --if-revision, --expect and --if-absent "
                 + "make a write conditional: if the condition fails, nothing changes and the exit "
                 + "status is 1.",
+            "A write that succeeds is final, and a read sees all such writes. On a member that is cut off from the room's "
+                + "primary side, both fail after 3 s. There, --local reads this node's copy, and --mergeable writes to this "
+                + "side: a condition then holds only here, and the merge may replace the value. A write by a command "
+                + "under 'huddle lock' is always final, and fails once that lock has been lost or released.",
+            "'watch' says on standard error when this member is cut off, and when it has caught up again. With --json, "
+                + "those lines are the events 'outdated' and 'current'.",
             "'get' exits with 1 if the key has no value. With --default it prints that text and exits with 0 instead, "
                 + "so that only a failure to read is an error.",
             "'set --ephemeral' keeps running. The value is deleted when the command ends, and while the node has been "
@@ -477,6 +483,7 @@ let commandTable: [CommandSpecification] = [
                 "--local",
                 "read this node's copy without contacting the leader"
             ),
+            .flag("--mergeable", "set, delete, import: write even if this member is cut off"),
             .value("--default", "VALUE", "get: print this if the key has no value"),
             .flag("--ephemeral", "set: keep the value only while this command runs"),
             .value("--prefix", "TEXT", "list, watch: only the keys that begin with this"),
@@ -497,8 +504,11 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "Waits for the lock, runs the command, and exits with its status. Waiters are served in order, "
                 + "and only on the room's primary side. HUDDLE_LOCK_TOKEN has a number that grows with each grant.",
+            "The command's writes to the room's values fail once the lock has been lost or released; HUDDLE_FENCE "
+                + "carries that to its children.",
             "Signals are passed on to the command. If it ends because of one, the processes that it has started "
-                + "are ended before the lock passes on. After a normal exit, they keep running.",
+                + "are ended before the lock passes on. After a normal exit, 'huddle lock' returns, and they keep the lock "
+                + "until they end. With --close, they run on without it.",
             "If the lock is lost or 'huddle lock' gets SIGKILL, all these processes get SIGTERM, and SIGKILL within "
                 + "a second. Exits with 4 after a loss or the timeout. A free lock is granted even with '--timeout 0s'.",
         ],
@@ -512,6 +522,10 @@ let commandTable: [CommandSpecification] = [
                 "--conflict-exit-code",
                 "CODE",
                 "exit quietly with this code if it is still taken"
+            ),
+            .flag(
+                "--close",
+                "release the lock when the command exits, despite background processes"
             ),
             .value("--kill-after", "TIME", "time for a stopped command's children (default: 30s)"),
             .value("--session", "NAME", "use another session's locks (default: room)"),

@@ -26,6 +26,7 @@ enum Reference {
                 ("XDG_STATE_HOME", "holds huddle/rooms and the log (default: ~/.local/state)"),
                 ("XDG_CACHE_HOME", "holds attachments while they are in use (default: ~/.cache)"),
                 ("XDG_RUNTIME_DIR", "holds the control socket, huddle/node.sock"),
+                ("HUDDLE_FENCE", "set by 'huddle lock': the locks that a write must not outlast"),
                 ("SSL_CERT_FILE", "certificate authorities that 'huddle watch' trusts"),
                 ("HUDDLE_INSECURE_TLS", "if 1, has the effect of 'huddle watch --insecure'"),
                 ("NO_COLOR", "disables colours and the QR code"),

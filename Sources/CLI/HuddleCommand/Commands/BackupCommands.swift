@@ -155,7 +155,9 @@ enum BackupCommands {
         let last: Request = .importValues(
             values: values.suffix(part.count),
             session: session,
-            replace: invocation.has("--replace")
+            replace: invocation.has("--replace"),
+            mergeable: invocation.mergeable,
+            fence: try FenceList.inherited().text
         )
         // A slow link gets a second for each 32 KiB; the node gives up on a part that stalls.
         return try client.ask(last, within: .seconds(30 + total >> 15))

@@ -9,6 +9,7 @@ enum ValuesCommand {
     private static let restrictedOptions: KeyValuePairs<String, [String]> = [
         "--default": ["get"], "--ephemeral": ["set"], "--prefix": ["list", "watch"],
         "--initial": ["watch"], "--limit": ["list"],
+        "--mergeable": ["set", "delete", "import"],
     ]
 
     @MainActor
@@ -54,7 +55,7 @@ enum ValuesCommand {
         let (session, local) = (invocation.value("--session"), invocation.has("--local"))
         let (old, revision) = (invocation.value("--expect"), invocation.value("--if-revision"))
         switch verb {
-        case "watch": return try watch(invocation, session: session, key: words.dropFirst().first)
+        case "watch": return try ValueWatchCommand.run(invocation, key: words.dropFirst().first)
         case "list":
             let prefix: String? = invocation.value("--prefix")
             let request: Request = .listValues(
@@ -67,7 +68,14 @@ enum ValuesCommand {
         case "get": return try get(words[1], invocation)
         case "delete":
             return try invocation.run(
-                .deleteValue(key: words[1], session: session, expect: old, ifRevision: revision)
+                .deleteValue(
+                    key: words[1],
+                    session: session,
+                    expect: old,
+                    ifRevision: revision,
+                    mergeable: invocation.mergeable,
+                    fence: FenceList.inherited().text
+                )
             ) { (_: WrittenValue) in "deleted" }
         default:
             let request: Request = .setValue(
@@ -77,7 +85,9 @@ enum ValuesCommand {
                 ifAbsent: invocation.has("--if-absent"),
                 expect: old,
                 ifRevision: revision,
-                ephemeral: invocation.has("--ephemeral") ? true : nil
+                ephemeral: invocation.has("--ephemeral") ? true : nil,
+                mergeable: invocation.mergeable,
+                fence: try FenceList.inherited().text
             )
             do {
                 return try set(request, invocation)
@@ -169,41 +179,9 @@ enum ValuesCommand {
         }
         return grid.text
     }
+}
 
-    /// Prints each change as it comes, until a signal, or the end of the session, room or node.
-    private static func watch(
-        _ invocation: Invocation,
-        session: String?,
-        key: String?
-    ) throws(Failure) -> Int32 {
-        let client = try invocation.connect()
-        let initial: Bool? = invocation.has("--initial") ? true : nil
-        let reply: ControlReply = try client.ask(
-            .subscribe(
-                topic: "values",
-                session: session,
-                key: key,
-                prefix: invocation.value("--prefix"),
-                initial: initial
-            )
-        )
-        for value in initial == nil ? [] : try reply.decode(ValueList.self).values {
-            let event: JSON = .object(
-                [JSON.Member("event", "value")] + (JSON(encoding: value).members ?? [])
-            )
-            Terminal.print(invocation.wantsJSON ? event.description : line(for: value))
-        }
-        while true {
-            if let signal = Signals.take() { return Signals.exitCode(signal) }
-            guard let event = try client.nextEvent(within: .milliseconds(100)) else { continue }
-            if let error = event.header.error { throw error }
-            try invocation.show(event, line)
-        }
-    }
-
-    private static func line(for change: ValueInfo) -> String {
-        let key: String = Style.bold(change.key.printable)
-        guard let value = change.value else { return "\(key) \(Style.dim("deleted"))" }
-        return "\(key) \(value.printable)  \(Style.dim(change.revision.shown))"
-    }
+extension Invocation {
+    /// The field `mergeable` of a write.
+    var mergeable: Bool? { has("--mergeable") ? true : nil }
 }

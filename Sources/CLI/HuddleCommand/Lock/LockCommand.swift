@@ -21,7 +21,8 @@ enum LockCommand {
                 channel: numbers[0],
                 connection: numbers[1],
                 lock: Int(numbers[2]),
-                grace: grace
+                grace: grace,
+                waitsForBackground: !invocation.has("--close")
             )
         }
         guard (1...Limits.keyBytes).contains(invocation.operands[0].utf8.count) else {
@@ -30,6 +31,8 @@ enum LockCommand {
                 command: "lock"
             )
         }
+        // A mistake must not show only after the wait.
+        _ = try FenceList.inherited()
         // Nothing needs cleaning up during the wait.
         for number in [SIGTERM, SIGHUP] where !Signals.isIgnored(number) {
             signal(number) { _exit(Signals.exitCode($0)) }
@@ -59,15 +62,18 @@ enum LockCommand {
         )
         SignalRelay.relay(SignalRelay.controlSignals, to: channel)
         sendByte(0, to: channel)
-        let exit: ChildExit = supervisor.wait()
         let outcome: LockSupervisor.Outcome? = readSome(channel, limit: 1)?.first.flatMap(
             LockSupervisor.Outcome.init
         )
+        if outcome == .inBackground, let status = readSome(channel, limit: 1)?.first {
+            return Int32(status)
+        }
+        let exit: ChildExit = supervisor.wait()
         switch outcome {
         case .finished?, .interrupted?: break
         case .lost?: throw loss("the command was ended")
         case .lostBeforeStart?: throw loss("the command was not started")
-        case nil: Supervisor.killDescendants()
+        case .inBackground?, nil: Supervisor.killDescendants()
         }
         // A shell ends its script only if its child has died of the signal. Until the command
         // runs, Ctrl-C ends the supervisor instead.
@@ -89,18 +95,31 @@ enum LockCommand {
             "/proc/self/exe", "lock", "--supervise", "\(inherited[0]),\(inherited[1]),\(lock.lock)",
         ]
         if let grace = invocation.value("--kill-after") { head += ["--kill-after", grace] }
+        if invocation.has("--close") { head.append("--close") }
         // A process that ignores SIGCHLD gets no exit status.
         signal(SIGCHLD, SIG_DFL)
         // The command's processes must not escape if the supervisor is killed.
         ProcessTree.adoptOrphans()
-        let variable: [UInt8] = Array("HUDDLE_LOCK_TOKEN=".utf8)
-        let token: [UInt8] = variable + String(lock.token).utf8
         let launch: ProcessLaunch = ProcessLaunch(
             attached: (head + ["supervisor", "--"]).map { Array($0.utf8) }
                 + invocation.commandWords,
-            environment: rawEnvironment().filter { !$0.starts(with: variable) } + [token]
+            environment: try environment(under: lock)
         )
         return (try launch.start(), channel.own)
+    }
+
+    /// This process's environment, with the lock's token, and its fence added to those of enclosing locks.
+    private static func environment(under lock: LockInfo) throws(Failure) -> [[UInt8]] {
+        var fences: FenceList = try FenceList.inherited()
+        try fences.add(lock.fence, from: Fence.variable)
+        var entries: [[UInt8]] = rawEnvironment()
+        for (name, value) in [
+            ("HUDDLE_LOCK_TOKEN", String(lock.token)), (Fence.variable, fences.text ?? ""),
+        ] {
+            entries.removeAll { $0.starts(with: "\(name)=".utf8) }
+            entries.append(Array("\(name)=\(value)".utf8))
+        }
+        return entries
     }
 
     private static func loss(_ consequence: String) -> Failure {

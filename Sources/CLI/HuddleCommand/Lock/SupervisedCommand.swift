@@ -50,6 +50,9 @@ struct SupervisedCommand {
     /// Becomes readable when ``poll()`` may have news.
     var descriptor: Int32 { supervisor.descriptor }
 
+    /// Whether any process is left that ``poll()`` has not reaped.
+    var hasProcesses: Bool { supervisor.hasProcesses }
+
     /// Whether the command has died of SIGINT.
     var wasInterrupted: Bool { exit?.signal == SIGINT }
 
