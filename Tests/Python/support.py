@@ -96,3 +96,10 @@ class RawClient:
     def close(self):
         self.file.close()
         self.socket.close()
+
+
+def cut_off(mesh, node):
+    """Partitions a node from the others, and waits until it has a view of its own."""
+    mesh.partition(node)
+    mesh.wait_until(lambda: not node.status()["room"]["isPrimary"]
+                    and not any(member.is_present for member in node.members()))

@@ -50,12 +50,46 @@ def test_a_crash_behind_a_shell_ends_the_workers_too(mesh):
     assert result.returncode == 137 and not is_running(int(result.stdout))
 
 
-def test_what_a_normal_exit_leaves_behind_runs_on_without_the_lock(mesh):
+def test_with_close_a_background_process_runs_on_without_the_lock(mesh):
     ada, = mesh.start("ada")
-    orphan = int(run(ada, "lock", "x", "--", "sh", "-c", "sleep 600 >&- 2>&- & echo $!").stdout)
-    with ada.lock("x", timeout=60):
+    orphan = int(run(ada, "lock", "x", "--close", "--", "sh", "-c", "sleep 600 >&- 2>&- & echo $!").stdout)
+    with ada.lock("x", timeout=0):
         assert is_running(orphan)
     os.kill(orphan, signal.SIGKILL)
+
+
+def test_a_background_process_keeps_the_lock_but_not_the_callers_pipes(mesh, tmp_path):
+    ada, = mesh.start("ada")
+    os.mkfifo(tmp_path / "go")
+    job = f'(read go <{tmp_path}/go; "$0" values set k late) >/dev/null 2>&1 5>&- & echo out; exit 7'
+    script = 'output=$("$0" lock x -- "$0" lock y -- sh -c "$1" "$0" 5>&1); echo $output $?'
+    result = subprocess.run(["sh", "-c", script, HUDDLE, job], env=ada.environment, capture_output=True,
+                            timeout=60)
+    assert (result.stdout, result.stderr) == (b"out 7\n", b"")
+    # Together, these outlast a lease.
+    for name in "xy":
+        pytest.raises(huddle.Timeout, ada.lock, name, timeout=2.5)
+    (tmp_path / "go").write_text("go\n")
+    with ada.lock("x", timeout=60), ada.lock("y", timeout=60):
+        assert ada.values.get("k").text == "late"
+
+
+def test_without_a_background_process_the_lock_is_free_on_return(mesh):
+    ada, = mesh.start("ada")
+    for _ in range(20):
+        assert run(ada, "lock", "x", "--timeout", "0s", "--", "true").returncode == 0
+        assert not ada.request("lock.list")["locks"]
+
+
+def test_a_background_process_ends_with_a_lost_lock(mesh):
+    ada, bob, _ = mesh.start("ada", "bob", "cy")
+    script = "trap '' TERM; setsid sleep 600 >&- 2>&- & echo $! $PPID"
+    orphan, supervisor = map(int, run(ada, "lock", "x", "--", "sh", "-c", script).stdout.split())
+    assert is_running(orphan)
+    mesh.partition(ada)
+    with bob.lock("x", timeout=60):
+        assert not is_running(orphan)
+    mesh.wait_until(lambda: not is_running(supervisor))
 
 
 @pytest.mark.parametrize("send", [os.kill, os.killpg])
@@ -185,7 +219,7 @@ def test_the_conflict_code_stands_only_for_a_lock_that_is_taken(mesh):
 
 
 def test_the_manuals_cron_job_runs_once_a_day(mesh, tmp_path):
-    nodes = mesh.start("ada", "bob", "cy", policy="majority")
+    nodes = mesh.start("ada", "bob", "cy")
     page = (ROOT / "Sources/API/Huddle/Huddle.docc/Locks.md").read_text()
     script = re.search(r"```sh\n(#!/bin/sh.*?)```", page, re.DOTALL)[1]
     command = re.search(r"^0 3 \* \* \* (.*)", page, re.MULTILINE)[1]

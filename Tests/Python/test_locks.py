@@ -44,8 +44,8 @@ def test_the_next_holder_begins_after_all_processes_of_a_killed_one(mesh, number
             assert not is_running(grandchild) and lock.token > token
 
 
-@pytest.mark.parametrize("policy, fault", [("available", "cut"), ("majority", "cut"), ("available", "pause"),
-                                           ("majority", "kill")])
+@pytest.mark.parametrize("policy, fault", [("available", "cut"), (None, "cut"), (None, "pause"),
+                                           (None, "kill")])
 def test_a_holder_that_loses_its_node_stops_before_the_next_begins(mesh, policy, fault):
     ada, bob, _ = mesh.start("ada", "bob", "cy", policy=policy)
     with started(ada, HUDDLE, "lock", "x", "--", "sh", "-c", STUBBORN) as holder, ada.lock("y") as own:
@@ -88,7 +88,7 @@ def test_threads_on_several_nodes_count_without_a_lost_update(mesh):
     assert nodes[1].values.get("count").text == "60" and tokens == sorted(set(tokens))
 
 
-@pytest.mark.parametrize("policy", ["available", "majority"])
+@pytest.mark.parametrize("policy", [None, "available"])
 def test_the_job_queue_runs_no_job_twice_across_a_partition_and_a_kill(mesh, tmp_path, policy):
     nodes = {node.name: node for node in mesh.start("ada", "bob", "cy", policy=policy)}
     script, log = os.fspath(ROOT / "Sources/Examples/JobQueue/jobs.py"), tmp_path / "log"

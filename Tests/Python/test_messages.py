@@ -196,7 +196,7 @@ def test_a_subscription_ends_when_its_node_leaves_the_session(mesh):
 
 @pytest.mark.parametrize("side", [0, 1])
 def test_a_session_that_both_sides_of_a_partition_start(mesh, side):
-    nodes = mesh.start("ada", "bob", policy="available")
+    nodes = mesh.start("ada", "bob")
     sender, reader = nodes[side], nodes[1 - side]
     mesh.partition(sender)
     mesh.wait_until(lambda: not any(node.members()[0].is_present for node in nodes))

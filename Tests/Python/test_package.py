@@ -88,7 +88,7 @@ def test_no_node(tmp_path):
 
 
 def test_pause_kill_and_restart(mesh):
-    ada, bob, cy = mesh.start("ada", "bob", "cy", policy="majority")
+    ada, bob, cy = mesh.start("ada", "bob", "cy")
     cy.pause()
     mesh.impair("delay 1ms")
     mesh.wait_until(lambda: sum(member.is_present for member in ada.members()) == 1)
@@ -151,7 +151,7 @@ def test_an_old_pytest_runs_its_other_tests(tmp_path):
 
 def test_names_nodes_and_members_are_interchangeable(mesh):
     mesh.impair("delay 1ms")
-    ada, bob = mesh.start("ada", "bob", policy="available")
+    ada, bob = mesh.start("ada", "bob")
     ada.impair("delay 2ms", to=bob)
     assert [rule.get("peer") for rule in ada.faults()] == [None, "bob"]
     with bob.subscribe("c"):
@@ -176,17 +176,17 @@ def test_a_fault_that_would_do_nothing_is_refused(mesh):
             ada.request("fault.set", cut=["bob"], **others)
     assert not hasattr(ada, "cut") and not hasattr(huddle.aio.Node, "cut") and ada.faults() == []
     with pytest.raises(ValueError):
-        mesh.start("cy", policy="majority")
+        mesh.start("cy", policy="available")
     with pytest.warns(RuntimeWarning, match="no field 'colour'"):
         ada.request("fault.list", colour="red")
 
 
 @pytest.mark.parametrize("fault", ["loss", "cut"])
 def test_faults_hold_during_a_restart(mesh, fault):
-    ada, bob = mesh.start("ada", "bob", policy="available")
+    ada, bob = mesh.start("ada", "bob")
     mesh.impair("loss 100%", ada) if fault == "loss" else mesh.partition(ada)
     mesh.wait_until(lambda: not ada.members()[0].is_present)
-    ada.values.set("topic", "tea")
+    ada.values.set("topic", "tea", mergeable=True)
     ada.restart()
     assert not ada.members()[0].is_present and bob.values.get("topic", local=True) is None
     mesh.impair("")

@@ -10,7 +10,7 @@ from support import HUDDLE, run
 
 
 def test_a_watch_by_prefix_shows_programs_come_and_go(mesh):
-    ada, bob = mesh.start("ada", "bob", policy="available")
+    ada, bob, _ = mesh.start("ada", "bob", "cy")
     first, second = huddle.connect(ada.path), huddle.connect(ada.path)
     first.values.set("here/1", "a", ephemeral=True)
     ada.values.set("other", "x")
@@ -47,7 +47,7 @@ def test_an_ephemeral_value_is_not_exported_and_not_replaced_by_an_import(mesh):
 
 
 def test_a_default_stands_only_for_a_missing_key(mesh):
-    ada, _, _ = mesh.start("ada", "bob", "cy", policy="majority")
+    ada, _, _ = mesh.start("ada", "bob", "cy")
     ada.values.set("there", "1")
     results = [run(ada, "values", "get", key, "--default", "none") for key in ("there", "missing")]
     assert [(result.returncode, result.stdout) for result in results] == [(0, b"1\n"), (0, b"none\n")]

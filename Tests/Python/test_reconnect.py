@@ -12,9 +12,9 @@ import huddle
 from support import stop
 
 
-@pytest.mark.parametrize("how, policy", [("kill", "available"), ("down", "majority")])
-def test_everything_but_a_lock_returns_without_a_call(mesh, how, policy):
-    ada, bob, _ = mesh.start("ada", "bob", "cy", policy=policy)
+@pytest.mark.parametrize("how", ["kill", "down"])
+def test_everything_but_a_lock_returns_without_a_call(mesh, how):
+    ada, bob, _ = mesh.start("ada", "bob", "cy")
     for key in "same", "changed", "deleted":
         ada.values.set(f"w/{key}", "old")
     bob.values.all()
@@ -66,7 +66,7 @@ def test_a_descriptor_is_quiet_during_an_outage(mesh):
 
 
 def test_an_uncertain_write_is_not_repeated(mesh):
-    ada, _, cy = mesh.start("ada", "bob", "cy", policy="majority")
+    ada, _, cy = mesh.start("ada", "bob", "cy")
     with huddle.connect(cy.path, reconnect=True) as node, ThreadPoolExecutor() as pool:
         def write():
             node.impair("down", direction="in")
@@ -113,7 +113,7 @@ def test_a_node_that_stays_down_is_an_error_after_the_timeout(mesh):
 
 
 def test_a_request_waits_for_the_majority_after_a_restart_of_all(mesh):
-    ada, bob, _ = mesh.start("ada", "bob", "cy", policy="majority")
+    ada, bob, _ = mesh.start("ada", "bob", "cy")
     ada.pause()
     bob.pause()
     for member in mesh.nodes:

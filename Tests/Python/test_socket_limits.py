@@ -93,7 +93,7 @@ def test_all_conditions_of_a_write_count(mesh):
 
 
 def test_a_write_without_an_answer_says_that_it_may_take_effect(mesh):
-    ada, _, cy = mesh.start("ada", "bob", "cy", policy="majority")
+    ada, _, cy = mesh.start("ada", "bob", "cy")
     with closing(RawClient(cy)) as client:
         client.socket.sendall(b'{"op":"fault.set","conditions":"down","direction":"in"}\n'
                               b'{"op":"values.set","key":"order","value":"paid"}\n')
@@ -107,7 +107,7 @@ def test_a_write_without_an_answer_says_that_it_may_take_effect(mesh):
 
 @pytest.mark.parametrize("is_alone", [False, True])
 def test_a_request_waits_for_a_node_that_resumes_its_room(mesh, is_alone):
-    ada, bob = mesh.start("ada", "bob", policy="available" if is_alone else None)
+    ada, bob = mesh.start("ada", "bob")
     revision = bob.values.set("k", "v")
     bob.kill()
     ada.kill() if is_alone else mesh.impair("delay 50ms", ada)
@@ -117,17 +117,17 @@ def test_a_request_waits_for_a_node_that_resumes_its_room(mesh, is_alone):
         while not client:
             with suppress(huddle.Disconnected):
                 client = huddle.connect(bob.path)
-        assert client.values.set("k", "w") != revision
+        assert client.values.set("k", "w", mergeable=is_alone) != revision
         starting.result()
 
 
-def test_a_node_that_has_resumed_alone_takes_a_write_at_once(mesh):
-    ada, bob, cy = mesh.start("ada", "bob", "cy", policy="available")
+def test_a_node_that_has_resumed_alone_takes_a_mergeable_write_at_once(mesh):
+    ada, bob, cy = mesh.start("ada", "bob", "cy")
     for _ in range(4):
         for node in mesh.nodes:
             node.kill()
         cy.restart()
-        assert cy.values.set("k", "v")
+        assert cy.values.set("k", "v", mergeable=True)
         ada.restart()
         bob.restart()
         mesh.settle()

@@ -53,7 +53,7 @@ class Site:
 
     def __init__(self, mesh, chance, journal, stack):
         names = chance.sample([*FORMS, "archive"], 4)
-        nodes = dict(zip(names, mesh.start(*names, policy=chance.choice(["available", "majority"]))))
+        nodes = dict(zip(names, mesh.start(*names)))
         self.mesh = mesh
         self.chance = chance
         self.journal = journal

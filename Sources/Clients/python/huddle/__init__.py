@@ -3,15 +3,17 @@
 import importlib
 from typing import TYPE_CHECKING
 
-from .errors import Conflict, Disconnected, HuddleError, NotDelivered, Timeout
+from .core.fences import unfenced
+from .errors import Conflict, Disconnected, HuddleError, LockLost, NotDelivered, Timeout
 from .locks import Lock
 from .messages import Lane, Message, Receipt, Sender, Subscription
 from .node import Member, Node, connect
 from .values import Value, Values, Watch
 
 __all__ = [
-    "Conflict", "Disconnected", "HuddleError", "Lane", "Lock", "Member", "Message", "Node", "NotDelivered",
-    "Receipt", "Sender", "Subscription", "Timeout", "Value", "Values", "Watch", "connect",
+    "Conflict", "Disconnected", "HuddleError", "Lane", "Lock", "LockLost", "Member", "Message", "Node",
+    "NotDelivered", "Receipt", "Sender", "Subscription", "Timeout", "Value", "Values", "Watch", "connect",
+    "unfenced",
 ]
 
 if TYPE_CHECKING:

@@ -27,7 +27,7 @@ class Cluster:
             raise HuddleError("notInstalled", "cannot find the huddle program",
                               "install it, or set HUDDLE_PROGRAM to its path")
         self.nodes: list[LocalNode] = []
-        self._policy = "available"
+        self._policy = "majority"
         #: The faults that nodes get which start later.
         self._conditions = ""
         self._sides: list[list[LocalNode]] = []
@@ -40,7 +40,7 @@ class Cluster:
     def start(self, *names: str, policy: Literal["available", "majority"] | None = None) -> list[LocalNode]:
         """Starts a node for each name, and waits until all are in the room; the first sets `policy`."""
         if not self.nodes:
-            self._policy = policy or "available"
+            self._policy = policy or "majority"
         elif policy not in (None, self._policy):
             raise ValueError(f"the room has the policy {self._policy!r}, which its first node has set")
         cut_off = [node for side in self._sides for node in side]
@@ -52,7 +52,8 @@ class Cluster:
             node = LocalNode(name, self._folder / str(len(self.nodes)),
                              lambda run: self._parent.submit(run).result(), self._command)
             self.nodes.append(node)
-            node._launch(*(["--no-room"] if inviter else ["--room=test", f"--policy={self._policy}"]))
+            creation = ["--room=test", f"--policy={policy}"] if policy else ["--room=test"]
+            node._launch(*(["--no-room"] if inviter else creation))
             self._place(node, inviter)
             if inviter:
                 node.request("room.join", target=inviter.request("invite.open")["link"])
@@ -63,7 +64,9 @@ class Cluster:
             node.request("session.join", session="room")
         for node in self.nodes:
             if node.is_running and not node.is_paused and self._sees(node, started):
-                node.values.all()
+                # A side that is cut off refuses the read.
+                if node.status()["room"].get("suspended") is None:
+                    node.values.all()
         for node in started if self._conditions else []:
             node._impair(self._conditions)
         return started

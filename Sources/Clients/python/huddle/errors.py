@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 
@@ -21,6 +22,10 @@ class HuddleError(Exception):
 
 class Conflict(HuddleError):
     """The condition of a write did not hold."""
+
+
+class LockLost(HuddleError):
+    """A write was refused because its lock had ended, or a `with` block has outlasted its lock."""
 
 
 class NotDelivered(HuddleError):
@@ -45,12 +50,15 @@ class Disconnected(HuddleError, ConnectionError):
 
 
 def from_response(error: dict[str, Any]) -> HuddleError:
-    """Returns the exception for the `error` member of a line."""
+    """Returns the exception for the `error` member of a line, with arguments in place of options."""
     kinds: dict[str, type[HuddleError]] = {
         "conflict": Conflict, "notDelivered": NotDelivered, "timeOut": Timeout, "timedOut": Timeout,
-        "closed": Disconnected, "stopped": Disconnected,
+        "closed": Disconnected, "stopped": Disconnected, "lockLost": LockLost,
     }
     kind = kinds.get(error["code"], Timeout if error.get("mayTakeEffect") else HuddleError)
-    exception = kind(error["code"], error["message"], error.get("hint"), error.get("details"))
+    hint = error.get("hint")
+    if hint:
+        hint = re.sub(r"--(local|mergeable)\b", r"\1=True", hint)
+    exception = kind(error["code"], error["message"], hint, error.get("details"))
     exception.may_take_effect = error.get("mayTakeEffect", False)
     return exception

@@ -22,6 +22,14 @@ class Watch:
         settings = Settings(path, reconnect=reconnect)
         self._changes = run(Changes.open(BLOCKING, settings, session, key, prefix, initial))
 
+    @property
+    def is_current(self) -> bool:
+        """Whether the changes so far were up to date at the last `receive`.
+
+        It is `False` while the node is cut off or down, and until the missed changes have been received.
+        """
+        return self._changes.is_current
+
     def receive(self, timeout: float | None = None) -> tuple[str, Value | None]:
         """Returns the next key with its new value, which is `None` after a deletion."""
         return run(self._changes.receive(deadline_after(timeout)))
@@ -67,18 +75,19 @@ class Values:
         return run(self._store.all(local=local, prefix=prefix, limit=limit))
 
     def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
-            if_absent: bool = False, ephemeral: bool = False) -> str:
+            if_absent: bool = False, ephemeral: bool = False, mergeable: bool = False) -> str:
         """Writes a value and returns its revision; raises `Conflict` if a condition does not hold.
 
         An `ephemeral` value is deleted when the `Node` closes or the process ends, and while its node is
-        out of reach.
+        out of reach. A `mergeable` write also succeeds on a side that is cut off; its condition then holds
+        only there, and the merge may replace it.
         """
         return run(self._store.set(key, value, if_revision=if_revision, if_absent=if_absent,
-                                   ephemeral=ephemeral))
+                                   ephemeral=ephemeral, mergeable=mergeable))
 
-    def delete(self, key: str, *, if_revision: str | None = None) -> None:
+    def delete(self, key: str, *, if_revision: str | None = None, mergeable: bool = False) -> None:
         """Deletes a value, which must exist."""
-        run(self._store.delete(key, if_revision=if_revision))
+        run(self._store.delete(key, if_revision=if_revision, mergeable=mergeable))
 
     def watch(self, key: str | None = None, *, prefix: str | None = None, initial: bool = False) -> Watch:
         """Follows one key, those with a prefix, or all; with `initial`, it begins with the present values."""

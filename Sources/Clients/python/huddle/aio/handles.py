@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Coroutine, Generator
 from typing import Any, TypeVar
 
+from ..core import fences
 from ..core.changes import Change, Changes
 from ..core.driver import deadline_after
 from ..core.inbox import Inbox
@@ -49,10 +50,10 @@ class Opening(Coroutine[Any, Any, Opened]):
 
     async def __aenter__(self) -> Opened:
         self._opened = await self._steps
-        return self._opened
+        return await self._opened.__aenter__()
 
-    async def __aexit__(self, *_: object) -> None:
-        await self._opened.close()
+    async def __aexit__(self, *exception: object) -> None:
+        await self._opened.__aexit__(*exception)
 
     async def __aiter__(self) -> AsyncIterator[Any]:
         source: Any
@@ -102,6 +103,11 @@ class Watch(Handle):
     def __init__(self, changes: Changes) -> None:
         self._changes = changes
 
+    @property
+    def is_current(self) -> bool:
+        """Whether the changes so far were up to date at the last `receive`."""
+        return self._changes.is_current
+
     async def receive(self, timeout: float | None = None) -> Change:
         """Returns the next key with its new value, which is `None` after a deletion."""
         return await self._changes.receive(deadline_after(timeout))
@@ -123,21 +129,24 @@ class Lock(Handle):
         self.name = name
         #: A number that is larger than those of all earlier holders.
         self.token = lease.token
+        #: Names this grant; a subprocess that has it in HUDDLE_FENCE is fenced too.
+        self.fence = lease.fence
         self._lease = lease
         self._renewal = asyncio.create_task(lease.keep_valid())
 
     @property
     def is_held(self) -> bool:
         """Whether the lock is still held; once it is `False`, it stays so."""
-        return self._lease.is_valid
+        return self._lease.show(self._lease.is_valid)
 
     async def confirm(self) -> bool:
         """Waits until the room's primary side has renewed the lease, and returns `False` if it is lost."""
-        return await self._lease.check(confirm=True)
+        return self._lease.show(await self._lease.check(confirm=True))
 
     async def wait_until_lost(self) -> None:
         """Returns when the lock is lost or released."""
         await asyncio.wait([self._renewal])
+        self._lease.is_loss_seen = True
 
     async def release(self) -> None:
         """Passes the lock on; it does nothing the second time."""
@@ -145,3 +154,15 @@ class Lock(Handle):
         await self._lease.release()
 
     close = release
+
+    async def __aenter__(self) -> Lock:
+        fences.enter(self._lease)
+        return self
+
+    async def __aexit__(self, failure: object = None, *_: object) -> None:
+        try:
+            await self.release()
+        finally:
+            fences.leave(self._lease)
+        if failure is None:
+            self._lease.raise_unseen_loss(self.name)

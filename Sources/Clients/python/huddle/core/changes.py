@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from typing import Optional
 
@@ -9,7 +10,7 @@ from ..errors import Disconnected, HuddleError, from_response
 from .connection import Connection
 from .driver import Driver
 from .encoding import encode
-from .exchange import Settings, establish, exchange, read_more
+from .exchange import Settings, catch_up, establish, exchange, read_more
 from .feed import Feed
 from .model import Line, Value
 
@@ -28,6 +29,10 @@ class Changes:
         self._pending: deque[Change] = deque(present.items() if initial else ())
         #: The values as the program knows them once it has the pending changes; only for a reconnect.
         self._known = present if reconnect else None
+        self.is_current = True
+        #: What `is_current` becomes once the program has the pending changes.
+        self._is_feed_current = True
+        self._note("isOutdated" not in feed.connection.greeting)
 
     @classmethod
     async def open(cls, driver: Driver, settings: Settings, session: str | None, key: str | None,
@@ -39,9 +44,8 @@ class Changes:
             return await exchange(driver, connection, fields, settings.deadline())
 
         async def restore(driver: Driver, connection: Connection) -> Line:
-            # A restarted node may be behind what it has reported before, and a read brings it up to date.
-            read = encode({"op": "values.list", "prefix": "\0"})
-            await exchange(driver, connection, read, settings.deadline())
+            # A restarted node may be behind what it has reported before.
+            await catch_up(driver, connection, settings.deadline())
             return await subscribe(driver, connection)
 
         connection = await establish(driver, settings, subscribe, settings.deadline())
@@ -50,6 +54,7 @@ class Changes:
     async def receive(self, deadline: float) -> Change:
         self.feed.claim()
         while not self._pending:
+            self._note(self._is_feed_current)
             connection = self.feed.connection
             events = connection.stream.events
             end: HuddleError
@@ -65,10 +70,23 @@ class Changes:
                     del events[position]
                     continue
                 end = from_response(events[position]["error"])
+            if self._known is not None and isinstance(end, Disconnected) and not self.feed.is_closed:
+                self._note(False)
             self._compare(await self.feed.successor(end, deadline))
         return self._pending.popleft()
 
+    def _note(self, is_current: bool) -> None:
+        """Takes the node's word; "current" counts only after the pending changes."""
+        self._is_feed_current = is_current
+        if is_current == self.is_current or is_current and self._pending:
+            return
+        self.is_current = is_current
+        news = "is current again" if is_current else "may be outdated, because its node is cut off or down"
+        logging.getLogger("huddle").warning("huddle: the watch %s", news)
+
     def _record(self, event: Line) -> None:
+        if event["event"] in ("outdated", "current"):
+            return self._note(event["event"] == "current")
         value = None if event["value"] is None else Value.parse(event)
         self._pending.append((event["key"], value))
         if self._known is not None and value:
@@ -84,3 +102,4 @@ class Changes:
         self._pending.extend([(key, present.get(key)) for key in changed])
         self._known = present
         self.feed.adopt(successor)
+        self._note("isOutdated" not in successor.greeting)

@@ -8,19 +8,21 @@ import warnings
 from collections.abc import Coroutine
 from typing import Any
 
-from ..errors import HuddleError, NotDelivered, Timeout
+from ..errors import HuddleError, LockLost, NotDelivered, Timeout
 from .connection import Connection, closed_by_program
 from .driver import Driver, deadline_after, remaining
 from .encoding import BATCH_LIMIT, MESSAGE_LIMIT, encode, milliseconds, names, route, to_bytes
 from .exchange import Settings, exchange
+from .fences import Fences
 from .link import Link, ThreadLinks
 from .model import Confirmation, Direction, Lane, Line, Member, Message, Peers, Receipt, Sender
 from .outbox import Outbox
 from .presence import Presence
 
 #: The operations that change nothing, and so can be repeated after any failure.
-READS = {"status", "peers", "sessions", "values.get", "values.list", "values.conflicts", "lock.list",
-         "fault.list", "files.list", "invite.list", "notices.list"}
+READS = {"status", "peers", "sessions", "values.get", "values.list", "values.export", "values.conflicts",
+         "lock.list", "fault.list", "files.list", "invite.list", "notices.list"}
+WRITES = {"values.set", "values.delete", "values.import"}
 
 
 def _warn(response: Line) -> Line:
@@ -50,8 +52,22 @@ class Client:
         await self._link.open()
 
     async def request(self, op: str, **fields: Any) -> Line:
-        request = {"op": op, **fields, "id": None}
         deadline = self._settings.deadline()
+        if op not in WRITES:
+            return await self._request(op, fields, deadline)
+        fences = Fences()
+        while True:
+            try:
+                fence = fences.field(fields.get("fence"))
+                return await self._request(op, {**fields, "fence": fence}, deadline)
+            except LockLost:
+                # The node has dropped the earlier parts of a refused import.
+                if op == "values.import" or not fences.drop_released():
+                    fences.note_refusal()
+                    raise
+
+    async def _request(self, op: str, fields: Line, deadline: float) -> Line:
+        request = {"op": op, **fields, "id": None}
         if self._presence and self._presence.concerns(request):
             return _warn(await self._presence.write(request, deadline))
 

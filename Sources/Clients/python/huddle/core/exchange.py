@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ..errors import Disconnected, HuddleError, Timeout, from_response
 from .connection import Connection
 from .driver import Driver, deadline_after, remaining
+from .encoding import encode
 from .model import Line
 
 #: Makes the first requests on a new connection, and returns its greeting.
@@ -102,3 +103,14 @@ async def exchange(driver: Driver, connection: Connection, fields: bytes, deadli
     if "error" in line:
         raise from_response(line["error"])
     return line
+
+
+async def catch_up(driver: Driver, connection: Connection, deadline: float) -> bool:
+    """Brings the node up to date with the room's primary side, or returns `False` if it is cut off."""
+    try:
+        await exchange(driver, connection, encode({"op": "values.list", "prefix": "\0"}), deadline)
+    except HuddleError as error:
+        if error.code != "suspended":
+            raise
+        return False
+    return True

@@ -6,7 +6,7 @@ import os
 import time
 from contextlib import suppress
 
-from ..errors import HuddleError
+from ..errors import HuddleError, LockLost
 from .connection import Connection
 from .driver import NEVER, Driver, deadline_after, remaining
 from .encoding import encode, milliseconds
@@ -28,6 +28,10 @@ def _now() -> float:
 class Lease:
     def __init__(self, driver: Driver, connection: Connection) -> None:
         self.token: int = connection.greeting["token"]
+        self.fence: str = connection.greeting["fence"]
+        #: Whether the program has been told that the lock is not held any more.
+        self.is_loss_seen = False
+        self.is_released_in_time = False
         self._driver = driver
         self._connection = connection
         self._turns = driver.turns()
@@ -76,14 +80,31 @@ class Lease:
         while await self.check(renew=True):
             await self._driver.read(self._connection, deadline_after(RENEWAL_INTERVAL))
 
+    def show(self, is_held: bool) -> bool:
+        """Returns an answer for the program, and notes if that tells it of the loss."""
+        self.is_loss_seen = self.is_loss_seen or not is_held
+        return is_held
+
     async def release(self) -> None:
-        self._lose()
         try:
             if self._connection.owner == os.getpid():
+                if await self.check():
+                    self.is_released_in_time = True
+                self._lose()
                 with suppress(HuddleError):
                     await self._turns.take(lambda: self._ask({"op": "lock.release"}, ROOM_TIMEOUT), NEVER)
         finally:
+            self._lose()
             self._connection.close()
+
+    def raise_unseen_loss(self, name: str) -> None:
+        """Follows the release at the end of a block, which must not pass for a success without its lock."""
+        if self.is_released_in_time or self.is_loss_seen or self._connection.owner != os.getpid():
+            return
+        error = LockLost("lockLost", f"the lock {name!r} was lost before the end of the block",
+                         "another holder may have run meanwhile; check 'is_held' during long work")
+        error.may_take_effect = True
+        raise error
 
     def _require_owner(self) -> None:
         if self._connection.owner != os.getpid():

@@ -10,7 +10,7 @@ from ..errors import Conflict, Disconnected, HuddleError
 from .connection import Connection
 from .driver import NEVER, Driver, deadline_after
 from .encoding import encode
-from .exchange import drain, exchange, pause
+from .exchange import catch_up, drain, exchange, pause
 from .link import Link
 from .model import Line
 from .restorer import Restorer, is_transient
@@ -87,8 +87,13 @@ class Presence(Link):
         if "error" in response:
             return
         if request.get("ephemeral"):
-            conditions = {"ifAbsent": None, "expect": None, "ifRevision": response["revision"]}
-            self._owned[_place(request)] = {**request, **conditions}
+            # The condition of a restoration must not tie a value to the primary side that never needed it.
+            is_conditional = request.get("ifAbsent") or any(
+                request.get(name) is not None for name in ("expect", "ifRevision"))
+            # A value lasts as long as its owner, even if it was written under a lock.
+            self._owned[_place(request)] = {
+                **request, "ifAbsent": None, "expect": None, "ifRevision": response["revision"],
+                "fence": None, "mergeable": request.get("mergeable") or not is_conditional}
         else:
             self._owned.pop(_place(request), None)
 
@@ -102,6 +107,9 @@ class Presence(Link):
         self._restored = connection
         expiry = deadline_after(EXPIRY)
         missing = list(self._owned.values())
+        is_current = not missing or await catch_up(driver, connection, self._settings.deadline())
+        if not is_current and not all(write["mergeable"] for write in missing):
+            raise HuddleError("suspended", "a conditional value needs the room's primary side")
         is_last = False
         while missing := [write for write in missing
                           if not await self._settle(driver, connection, write, is_last)]:
@@ -110,7 +118,7 @@ class Presence(Link):
 
     async def _settle(self, driver: Driver, connection: Connection, write: Line, is_last: bool) -> bool:
         """Restores a value or gives it up; returns `False` if the one in its place may be about to expire."""
-        read = {"op": "values.list", "session": write.get("session"), "prefix": write["key"]}
+        read = {"op": "values.list", "session": write.get("session"), "prefix": write["key"], "local": True}
         may_expire = True
         try:
             listed = await exchange(driver, connection, encode(read), self._settings.deadline())

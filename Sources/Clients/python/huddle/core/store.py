@@ -33,14 +33,16 @@ class Store:
         return {entry["key"]: Value.parse(entry) for entry in response["values"]}
 
     async def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
-                  if_absent: bool = False, ephemeral: bool = False) -> str:
+                  if_absent: bool = False, ephemeral: bool = False, mergeable: bool = False) -> str:
         """Writes a value and returns its revision; raises `Conflict` if a condition does not hold."""
         content = ({"value": value} if isinstance(value, str)
                    else {"value": view(value).hex(), "encoding": "hex"})
         response = await self._request("values.set", key=key, session=self._session, ifRevision=if_revision,
-                                       ifAbsent=if_absent or None, ephemeral=ephemeral or None, **content)
+                                       ifAbsent=if_absent or None, ephemeral=ephemeral or None,
+                                       mergeable=mergeable or None, **content)
         return str(response["revision"])
 
-    async def delete(self, key: str, *, if_revision: str | None = None) -> None:
+    async def delete(self, key: str, *, if_revision: str | None = None, mergeable: bool = False) -> None:
         """Deletes a value, which must exist."""
-        await self._request("values.delete", key=key, session=self._session, ifRevision=if_revision)
+        await self._request("values.delete", key=key, session=self._session, ifRevision=if_revision,
+                            mergeable=mergeable or None)
