@@ -3,12 +3,7 @@ import TestSupport
 import Testing
 
 private let hasDesktopTools =
-    ["dbus-run-session", "playerctl"].allSatisfy {
-        FileManager.default.isExecutableFile(atPath: "/usr/bin/\($0)")
-    }
-    && ["dbus", "gi"].allSatisfy {
-        FileManager.default.fileExists(atPath: "/usr/lib/python3/dist-packages/\($0)")
-    }
+    MockLogind.isPossible && FileManager.default.isExecutableFile(atPath: "/usr/bin/playerctl")
 
 @Suite(
     "The desktop, on a private bus",
@@ -19,31 +14,6 @@ private let hasDesktopTools =
     )
 )
 struct DesktopTests {
-    /// Plays logind: it logs when a lock is taken and released, and announces sleep on request.
-    private static let login = """
-        import dbus, dbus.service, os
-        from dbus.mainloop.glib import DBusGMainLoop
-        from gi.repository import GLib
-        MANAGER = "org.freedesktop.login1.Manager"
-        class Login(dbus.service.Object):
-            @dbus.service.method(MANAGER, "ssss", "h")
-            def Inhibit(self, what, who, why, mode):
-                reader, writer = os.pipe()
-                lock = dbus.types.UnixFd(writer)
-                os.close(writer)
-                print("took", what, flush=True)
-                GLib.io_add_watch(reader, GLib.IO_HUP, lambda *_: print("released", what, flush=True))
-                return lock
-            @dbus.service.signal(MANAGER, "b")
-            def PrepareForSleep(self, value): pass
-            @dbus.service.method(MANAGER, "b", "")
-            def Announce(self, value): self.PrepareForSleep(value)
-        bus = dbus.SessionBus(mainloop=DBusGMainLoop())
-        login, name = Login(bus, "/org/freedesktop/login1"), dbus.service.BusName("org.freedesktop.login1", bus)
-        print("ready", flush=True)
-        GLib.MainLoop().run()
-        """
-
     private static let script = """
         export DBUS_SYSTEM_BUS_ADDRESS=$DBUS_SESSION_BUS_ADDRESS
         soon() { until eval "$1"; do [ $SECONDS -lt 90 ] || { echo "never: $1" >&2; exit 1; }; sleep 0.05; done; }
@@ -73,7 +43,11 @@ struct DesktopTests {
     func desktop() throws {
         let home = try Home()
         defer { home.remove() }
-        try Self.login.write(toFile: home.folder + "/login.py", atomically: true, encoding: .utf8)
+        try MockLogind.source.write(
+            toFile: home.folder + "/login.py",
+            atomically: true,
+            encoding: .utf8
+        )
         try home.shell(
             "ffmpeg -v error -nostdin -f lavfi -i testsrc2=size=64x36:rate=10 -t 100 film.mkv"
         )

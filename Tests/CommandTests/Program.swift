@@ -149,6 +149,8 @@ struct Home {
             "XDG_DATA_HOME": "\(folder)/data", "XDG_STATE_HOME": "\(folder)/state",
             "XDG_CACHE_HOME": "\(folder)/cache", "XDG_CONFIG_HOME": "\(folder)/config",
             "XDG_RUNTIME_DIR": "\(folder)/run",
+            // A test's node must not delay this machine's sleep.
+            "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=\(folder)/no-bus",
         ].merging(ProcessInfo.processInfo.environment.filter { $0.key.hasSuffix("SAN_OPTIONS") }) {
             $1
         }

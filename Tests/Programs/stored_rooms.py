@@ -38,6 +38,8 @@ class Member:
         self.options = options
         self.environment = {**os.environ, "HUDDLE_HOME": str(home)}
         self.environment.pop("HUDDLE_SOCKET", None)
+        # A test's node must not delay this machine's sleep.
+        self.environment["DBUS_SYSTEM_BUS_ADDRESS"] = f"unix:path={home}/no-bus"
         self.process = None
 
     def up(self, *options, near=None):

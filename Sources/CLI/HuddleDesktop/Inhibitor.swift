@@ -2,11 +2,6 @@ import Glibc
 
 /// Keeps the screen on during playback, and delays sleep until the other viewers have been told.
 final class Inhibitor {
-    private static let login: Bus.Service = Bus.Service(
-        name: "org.freedesktop.login1",
-        path: "/org/freedesktop/login1",
-        interface: "org.freedesktop.login1.Manager"
-    )
     private static let screenSaver: Bus.Service = Bus.Service(
         name: "org.freedesktop.ScreenSaver",
         path: "/org/freedesktop/ScreenSaver",
@@ -29,7 +24,7 @@ final class Inhibitor {
             if isSleeping { usleep(200_000) }
             self?.delaySleep(!isSleeping)
         }
-        system?.listen(to: "PrepareForSleep", of: Self.login)
+        system?.listen(to: "PrepareForSleep", of: Bus.logind)
         delaySleep(true)
     }
 
@@ -42,22 +37,18 @@ final class Inhibitor {
                 of: Self.screenSaver,
                 [.string("Huddle"), .string("Playing media")]
             )
-            ?? lock("idle", "Playing media", mode: "block")
+            ?? system?.inhibit("idle", because: "Playing media", mode: "block")
     }
 
     private func delaySleep(_ isWanted: Bool) {
         release(sleepLock.take())
         if isWanted {
-            sleepLock = lock("sleep", "Notifying other viewers before sleep", mode: "delay")
+            sleepLock = system?.inhibit(
+                "sleep",
+                because: "Notifying other viewers before sleep",
+                mode: "delay"
+            )
         }
-    }
-
-    private func lock(_ what: String, _ reason: String, mode: String) -> BusValue? {
-        system?.call(
-            "Inhibit",
-            of: Self.login,
-            [what, "Huddle", reason, mode].map(BusValue.string)
-        )
     }
 
     private func release(_ lock: BusValue?) {

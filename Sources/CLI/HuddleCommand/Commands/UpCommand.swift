@@ -2,6 +2,7 @@ import Glibc
 import Huddle
 import HuddleConsole
 import HuddleControl
+import HuddleDesktop
 import HuddleSQLite
 import MeshCrypto
 import MeshEngine
@@ -225,6 +226,10 @@ enum UpCommand {
         startup.finish()
         startup.announce(greeting)
         ending.followSignals()
+        PowerMonitor.start(
+            willSuspend: { await node.prepareForSleep() },
+            didResume: { await node.didWake() }
+        )
         if let readiness = try Readiness(invocation) {
             readiness.tell(JSON(encoding: greeting))
             Terminal.log(greeting.logLine)
