@@ -5,7 +5,6 @@ import Testing
 @Suite("Disks that lose, refuse or delay writes", .sideBySide, .serialized)
 struct DamagedDiskTests {
     private static let up = "huddle up --detach --loopback"
-    private static let majority = ["--policy", "majority"]
     private static let rooms = "state/huddle/rooms"
 
     private func expectViewSize(_ size: Int, of home: Home) throws {
@@ -22,7 +21,7 @@ struct DamagedDiskTests {
         ]
     )
     func rollback(damage: String) throws {
-        let room = try Household(["ada", "bob", "cy"], roomOptions: Self.majority)
+        let room = try Household(["ada", "bob", "cy"])
         try room[0].shell("huddle values set balance old")
         try room[2].eventually("huddle values get balance --local | grep -x old")
         try room[0].shell("cp -a \(Self.rooms) backup")
@@ -45,7 +44,7 @@ struct DamagedDiskTests {
         "histories that differ after a restored backup are merged, and the losing write is a conflict"
     )
     func fork() throws {
-        let room = try Household(["ada", "bob"], roomOptions: Self.majority)
+        let room = try Household(["ada", "bob"])
         try room[1].shell("huddle down")
         try room[0].shell("huddle values set topic old; cp -a \(Self.rooms) backup")
         try room[1].shell(Self.up)
@@ -66,7 +65,7 @@ struct DamagedDiskTests {
 
     @Test("a room whose folders have all moved resumes", arguments: [1, 2])
     func moved(count: Int) throws {
-        let room = try Household(Array(["ada", "bob"].prefix(count)), roomOptions: Self.majority)
+        let room = try Household(Array(["ada", "bob"].prefix(count)))
         try room[0].shell("huddle values set topic tea")
         try room.kill()
         for home in room.homes { try home.shell("mv state old; cp -a old state") }
@@ -157,7 +156,7 @@ struct DamagedDiskTests {
 
     @Test("a leader whose disk hangs steps aside, says why, and returns")
     func hung() throws {
-        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "available"])
+        let room = try Household(["ada", "bob"])
         try room[0].shell(
             """
             cc -shared -fPIC -o stall.so -xc - <<'END'

@@ -247,7 +247,7 @@ struct EverydayFilesTests {
     @Test("offers that wait to be restored stay in their room")
     func otherRoom() throws {
         // Alone, Ada has no majority, so she cannot restore anything.
-        let room = try Household(["ada", "bob", "cy"], roomOptions: ["--policy", "majority"])
+        let room = try Household(["ada", "bob", "cy"])
         try room[0].shell("echo x | tee secret >note; huddle send secret --no-wait")
         try room.kill()
         try room[0].shell(

@@ -21,7 +21,7 @@ struct FormatFiveTests {
             "huddle values list --local --json | grep -o '\"value\":\"[^\"]*' | cut -d'\"' -f4"
         #expect((try bob.up().json["fingerprint"] as? String)?.hasPrefix("PFX3PQMD") == true)
         #expect(try bob.shell(list) == "1234\n00ff\nold\ntea\n")
-        try bob.eventually("huddle values set notes new")
+        try bob.eventually("huddle values set notes new --mergeable")
         try bob.shell("huddle down")
         let greeting = try ada.up().json
         #expect((greeting["fingerprint"] as? String)?.hasPrefix("7Z4FBPM2") == true)

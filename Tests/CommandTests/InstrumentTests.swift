@@ -4,13 +4,12 @@ import Testing
 @Suite("huddle ping, perf, top, fault, lab relay and metrics", .sideBySide)
 struct InstrumentTests {
     private func withRoom(
-        options: String = "",
         _ body: (_ ada: Home, _ ben: Home) throws -> Void
     ) throws {
         let (ada, ben) = (try Home(), try Home())
         defer { for home in [ada, ben] { home.remove() } }
         let link = try ada.shell(
-            "huddle up --loopback --detach --name ada \(options) >&2; huddle invite --link"
+            "huddle up --loopback --detach --name ada >&2; huddle invite --link"
         )
         try ben.shell("huddle up --loopback --detach --no-room --name ben")
         try ben.shell("huddle join '\(link.dropLast())'")
@@ -86,11 +85,11 @@ struct InstrumentTests {
 
     @Test("a cut follows a peer that restarts on another port, until it is removed")
     func cut() throws {
-        try withRoom(options: "--room den --policy available") { ada, ben in
+        try withRoom { ada, ben in
             try ada.shell("huddle fault set --partition ben")
             try ben.shell("huddle down; huddle up --loopback --detach")
             // With a slow disk, the node looks for the others for longer than `up` waits.
-            try ben.eventually("huddle values set k v")
+            try ben.eventually("huddle values set k v --mergeable")
             #expect(try ada.run("values", "get", "k", "--local").code != 0)
             #expect(try ada.shell("huddle top --count 1").contains("to and from ben: cut off"))
             #expect(try ada.run("fault", "remove", "2").code == 2)

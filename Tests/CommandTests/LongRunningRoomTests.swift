@@ -4,7 +4,6 @@ import Testing
 @Suite("Rooms that run for months", .sideBySide)
 struct LongRunningRoomTests {
     private static let up = "huddle up --detach --loopback"
-    private static let majority = ["--policy", "majority"]
 
     @Test("a removed node stays without a room across restarts, until it is told otherwise")
     func removedNode() throws {
@@ -47,7 +46,7 @@ struct LongRunningRoomTests {
 
     @Test("a member without the majority removes nobody before it has adopted the room")
     func minority() throws {
-        let room = try Household(["ada", "bob", "cy"], roomOptions: Self.majority)
+        let room = try Household(["ada", "bob", "cy"])
         for home in room.homes.prefix(2) {
             try home.shell("huddle fault set --partition cy")
         }
@@ -58,7 +57,7 @@ struct LongRunningRoomTests {
 
     @Test("a removal that nobody has heard of holds when its author leaves and is invited again")
     func unheardRemoval() throws {
-        let room = try Household(["ada", "bob", "cy"], roomOptions: ["--policy", "available"])
+        let room = try Household(["ada", "bob", "cy"])
         for home in [room[0], room[2]] { try home.shell("huddle down") }
         try room[1].shell("huddle remove cy; huddle leave")
         try room[0].shell(Self.up)
@@ -82,7 +81,7 @@ struct LongRunningRoomTests {
 
     @Test("a node that has lost its database does not replace a backup")
     func lostDatabase() throws {
-        let room = try Household(["ada"], roomOptions: ["--policy", "available"])
+        let room = try Household(["ada"])
         try room[0].shell(
             """
             huddle values set topic tea; huddle values export backup.json; cp backup.json before.json
@@ -109,7 +108,7 @@ struct LongRunningRoomTests {
 
     @Test("members that have all lost their databases do not vouch for each other")
     func lostDatabases() throws {
-        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "available"])
+        let room = try Household(["ada", "bob"])
         try room[0].shell("huddle values set topic tea; huddle values export backup.json")
         for index in 0...1 { try room[index].shell("huddle down") }
         for index in 0...1 { try room[index].shell("rm state/huddle/rooms/*.db*; \(Self.up)") }

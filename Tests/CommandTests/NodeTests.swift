@@ -107,7 +107,7 @@ struct NodeTests {
         for (place, home) in homes.enumerated() {
             let up =
                 place == 0
-                ? try home.up("--room", "ledger", "--policy", "majority")
+                ? try home.up("--room", "ledger")
                 : try home.up("--no-room")
             try #require(up.code == 0, "\(up.errors)")
             pids.append(pid_t(try #require(up.json["pid"] as? Int)))
@@ -125,13 +125,13 @@ struct NodeTests {
         kill(pids[2], SIGKILL)
         // It notices within D + h; a write of before waits for its answer.
         var words = ""
-        for _ in 0..<100 where !words.contains("suspended: 1 reachable, 2 required") {
+        for _ in 0..<100 where !words.contains("writes wait") {
             words = try homes[1].run("status").output
         }
-        #expect(words.contains("suspended: 1 reachable, 2 required"), "\(words)")
+        #expect(words.contains("writes wait"), "\(words)")
         let refused = try homes[1].run("values", "set", "k", "2")
         #expect(refused.code == 1)
-        #expect(refused.errors.contains("too few room members"), "\(refused.errors)")
+        #expect(refused.errors.contains("waits for 1 of the members"), "\(refused.errors)")
         #expect(try homes[1].run("values", "get", "k", "--local").output == "1\n")
         #expect(try homes[1].run("adopt").code == 0)
         var isWritten = false

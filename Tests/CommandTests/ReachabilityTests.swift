@@ -21,7 +21,7 @@ struct ReachabilityTests {
 
     @Test("a suspended node shows killed members as away, and can write as soon as 'adopt' returns")
     func suspended() throws {
-        let room = try Household(["ada", "bob", "cy"], roomOptions: ["--policy", "majority"])
+        let room = try Household(["ada", "bob", "cy"])
         try room[2].shell("huddle values set k 1")
         for index in 0...1 { kill(try room[index].processID, SIGKILL) }
         try room[2].eventually("[ $(huddle status | grep -c ' away$') = 2 ]")
@@ -36,7 +36,7 @@ struct ReachabilityTests {
 
     @Test("'adopt' fails on a node that cannot store the new view")
     func adoptWithoutDisk() throws {
-        let room = try Household(["ada", "bob"], roomOptions: ["--policy", "majority"])
+        let room = try Household(["ada", "bob"])
         try room[1].shell("trap '' XFSZ; huddle down; huddle up --detach --loopback")
         try room[1].eventually("huddle values set k 1")
         try room[1].shell("prlimit --pid \(room[1].processID) --fsize=1:")
@@ -49,7 +49,7 @@ struct ReachabilityTests {
 
     @Test("'adopt' does not trust a view whose members have just died")
     func adoptAtOnce() throws {
-        let room = try Household(["ada", "bob", "cy"], roomOptions: ["--policy", "majority"])
+        let room = try Household(["ada", "bob", "cy"])
         try room[2].shell("huddle values set k 1")
         let processes = try room.homes.dropFirst().map { "\(try $0.processID)" }
         let adopted = try room[0].shell(

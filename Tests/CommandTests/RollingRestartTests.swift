@@ -25,7 +25,7 @@ struct RollingRestartTests {
 
     @Test("a majority room is restarted node by node while a client writes, and loses no write")
     func rolling() throws {
-        let room = try Household(names, roomOptions: ["--policy", "majority"])
+        let room = try Household(names)
         let home = try Home()
         defer { home.remove() }
         try home.shell("touch written")

@@ -14,7 +14,12 @@ ARCHIVES = sorted((Path(__file__).parent.parent / "Recordings").glob("*/rooms/*.
 def room(request, tmp_path):
     shutil.unpack_archive(request.param, tmp_path)
     with copy_of(tmp_path) as members:
-        yield members, json.loads((tmp_path / "expected.json").read_text())
+        expected = json.loads((tmp_path / "expected.json").read_text())
+        if request.param.parts[-3].startswith("1."):
+            # The upgrade from version 1 gives every room the default policy.
+            for member in expected["apart"].values():
+                member["room"][2] = "majority"
+        yield members, expected
 
 
 def test_there_are_recordings():

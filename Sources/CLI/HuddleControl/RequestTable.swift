@@ -111,6 +111,11 @@ package enum RequestTable {
         case .dialMembers:
             .dialMembers(addresses: fields.require(fields.texts("addresses"), or: []))
         case .adoptPrimary: .adoptPrimary
+        case .policy:
+            .policy(
+                policy: fields.text("policy"),
+                survivorMilliseconds: fields.number("survivorMilliseconds")
+            )
         case .leaveRoom: .leaveRoom
         case .removeMember: .removeMember(member: fields.required("member"))
         case .closeRoom: .closeRoom

@@ -85,7 +85,7 @@ function drawGraph(people, peers) {
 function noteLeader({ epoch, suspended }, people) {
   const leader = people.find(isLeader);
   let text = leader ? `${leader.label} leads view ${epoch}` : "no leader";
-  if (suspended) text = `suspended: ${suspended.have} reachable, ${suspended.need} required`;
+  if (suspended) text += "; writes wait for the primary side";
   if (!elections.length || elections[0].text !== text) {
     elections = [{ time: new Date().toLocaleTimeString(), text }, ...elections.slice(0, 6)];
   }

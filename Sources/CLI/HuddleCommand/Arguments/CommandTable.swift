@@ -112,12 +112,11 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "The node runs until Ctrl-C or 'huddle down'. It resumes the stored room that --room "
                 + "names, or else the latest one. If there is none, it creates the room.",
-            "The partition policy is fixed when a room is created. With 'available', every "
-                + "side of a partition accepts writes, and the sides merge when they reconnect. "
-                + "With 'majority', only a side with more than half of the members accepts "
-                + "writes; rank breaks a tie.",
+            "Every side of a partition carries messages and files, but only the primary side takes "
+                + "writes; see 'huddle policy --help'. The node hands that role over to the other "
+                + "members when it stops, and before its machine sleeps.",
             "If a room has servers, only they vote and lead, so other machines can come and go. "
-                + "Locks work while more than half of the servers are up. Use one, three or five.",
+                + "Writes and locks work while more than half of the servers are up. Use one, three or five.",
             "With --join-file, the node joins only if it has no room with others, so the command can "
                 + "be repeated; with --detach, also while the node is running.",
             "With --resume, the command describes the wanted state and is safe to repeat. "
@@ -143,7 +142,7 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--survivor",
                 "TIME",
-                "continue without a majority after this time, such as 30s"
+                "with --room: let any side write after this time, such as 30s"
             ),
             .flag("--server", "be one of the room's servers, now and at later starts"),
             .flag("--no-server", "stop being a server"),
@@ -547,12 +546,33 @@ let commandTable: [CommandSpecification] = [
         body: LocksCommand.run
     ),
     CommandSpecification(
+        name: "policy",
+        group: .room,
+        operands: "[majority|available]",
+        summary: "show or change which sides of a partition take writes",
+        discussion: [
+            "With 'majority', the default, only the primary side takes writes, so its answers are "
+                + "final. That is the side with more than half of the voters; rank breaks a tie. With "
+                + "'available', every side takes writes, and they are merged when the sides reconnect.",
+            "Only a node on the primary side can change the policy. The change applies to all members; "
+                + "one that is away follows it when it returns.",
+        ],
+        examples: ["huddle policy", "huddle policy available"],
+        operandCount: 0...1,
+        verbs: ["majority", "available"],
+        options: [
+            .value("--survivor", "TIME", "with majority: let any side write after this time"),
+            jsonOption,
+        ],
+        body: PolicyCommand.run
+    ),
+    CommandSpecification(
         name: "adopt",
         group: .room,
         summary: "make this side of a partition the primary side",
         discussion: [
             "Use this when the missing members will not return, and this side is not "
-                + "primary or is suspended for lack of a majority. If they do return, the sides "
+                + "primary. If they do return, the sides "
                 + "merge and theirs takes precedence; 'huddle values conflicts' lists the "
                 + "conflicts. Exits with status 4 if this side is not primary after 12 s."
         ],

@@ -8,7 +8,8 @@ import MeshWire
 struct RoomEntrance {
     let invocation: Invocation
     let node: Node
-    let policy: PartitionPolicy
+    /// `nil` unless the options choose one.
+    let policy: PartitionPolicy?
     let network: LateNetwork
     let ending: Ending
     /// Hears what a join that is repeated waits for.
@@ -68,7 +69,7 @@ struct RoomEntrance {
             } else {
                 room = try await node.createRoom(
                     named: name ?? Self.defaultName(of: node),
-                    policy: policy
+                    policy: policy ?? .majority
                 )
                 greeting.isNew = true
             }
@@ -84,7 +85,13 @@ struct RoomEntrance {
         if let name, let stored = try await node.policy(ofStoredRoom: name) {
             try WantedNode(invocation, policy: policy).check(storedPolicy: stored)
         }
-        return try await node.resumeRoom(named: name, at: network.addresses)
+        let room: Room? = try await node.resumeRoom(
+            named: name,
+            at: network.addresses,
+            choosing: policy
+        )
+        if room != nil, await node.hasLeftAvailable { Terminal.log(PolicyService.upgradeNotice) }
+        return room
     }
 
     @MainActor

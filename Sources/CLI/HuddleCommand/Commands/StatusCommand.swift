@@ -67,12 +67,7 @@ enum StatusCommand {
                 "  "
                 + (isPrimary ? Style.dim("primary") : Style.yellow("not the primary partition"))
         }
-        if let quorum = room.suspended, quorum.have < quorum.need {
-            head +=
-                "  " + Style.yellow("suspended: \(quorum.have) reachable, \(quorum.need) required")
-        } else if room.suspended != nil || room.epoch == nil {
-            head += "  " + Style.yellow("suspended")
-        }
+        if room.suspended != nil || room.epoch == nil { head += "  " + Style.yellow("writes wait") }
         lines.append(head)
         for person in people {
             lines.append("        " + line(person.member))

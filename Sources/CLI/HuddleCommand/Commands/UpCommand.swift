@@ -123,15 +123,20 @@ enum UpCommand {
         return group
     }
 
-    /// The rule of a new room, as the options say.
-    private static func policy(_ invocation: Invocation) throws(Failure) -> PartitionPolicy {
+    /// The policy that the options choose, if they choose one.
+    private static func policy(_ invocation: Invocation) throws(Failure) -> PartitionPolicy? {
         let survivor = try invocation.duration("--survivor")
         if let option = ["--policy", "--survivor"].first(where: invocation.has),
             !invocation.has("--room")
         {
-            throw .usage("\(option) applies only to a new room and requires --room", command: "up")
+            throw .usage(
+                "\(option) requires --room",
+                hint: "to change the policy of an existing room, run 'huddle policy'",
+                command: "up"
+            )
         }
         switch invocation.value("--policy") {
+        case nil where survivor == nil: return nil
         case "majority"?, nil: return .majority(survivor: survivor)
         case "available"? where survivor == nil: return .available
         case "available"?: throw .usage("--survivor requires --policy majority", command: "up")

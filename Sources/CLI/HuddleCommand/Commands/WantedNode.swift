@@ -16,9 +16,9 @@ struct WantedNode {
     /// The options that hold only for one process; `status` reports those of the running one.
     let options: [String: [String]]
     private let invocation: Invocation
-    private let policy: PartitionPolicy
+    private let policy: PartitionPolicy?
 
-    init(_ invocation: Invocation, policy: PartitionPolicy) {
+    init(_ invocation: Invocation, policy: PartitionPolicy?) {
         var options: [String: [String]] = [:]
         for name in Self.flags where invocation.has(name) { options[name] = [] }
         for name in Self.singleValued { options[name] = invocation.value(name).map { [$0] } }
@@ -54,7 +54,7 @@ struct WantedNode {
             try require(
                 differences(from: status.room),
                 hint:
-                    "run 'huddle status', and correct the command; a room's name and policy cannot be changed"
+                    "correct the command, or change the policy with 'huddle policy'; a room's name cannot be changed"
             )
             return Greeting(status)
         } catch {
@@ -74,7 +74,7 @@ struct WantedNode {
         throw Failure(
             "differs",
             "the stored room differs in \(found.joined(separator: ", "))",
-            hint: "a room's policy cannot be changed; correct the option, or choose another name",
+            hint: "start without --policy and --survivor; 'huddle policy' then changes the policy",
             exit: ExitCode.usage
         )
     }
@@ -130,7 +130,7 @@ struct WantedNode {
     }
 
     private func differences(policy word: String?, survivor: Int64?) -> [String] {
-        guard invocation.has("--policy") else { return [] }
+        guard let policy else { return [] }
         guard word == policy.word else { return [Self.describe("--policy", word)] }
         return survivor == policy.survivorMilliseconds
             ? [] : [Self.describe("--survivor", survivor.map { "\($0)ms" })]

@@ -29,7 +29,7 @@ struct Metrics {
         gauge("leader", "1 if this node leads.", members.count { $0.isLocal && $0.isLeader })
         gauge(
             "suspended",
-            "1 if the room lacks its majority.",
+            "1 if writes wait for the primary side.",
             status.room?.suspended == nil ? 0 : 1
         )
         gauge("conflicts", "Conflicts that are not acknowledged.", status.room?.conflicts ?? 0)

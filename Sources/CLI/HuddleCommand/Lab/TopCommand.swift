@@ -37,7 +37,7 @@ enum TopCommand {
         let leader: String = members.first(where: \.isLeader)?.name.printable ?? "none"
         return "\(name) in \(room.name.shown): \(members.count(where: \.isPresent)) of "
             + "\(members.count) members present, leader \(leader)"
-            + (room.suspended == nil ? "" : ", \(Style.red("suspended"))")
+            + (room.suspended == nil ? "" : ", \(Style.red("writes wait"))")
     }
 
     private static func table(_ peers: [PeerInfo], _ old: [PeerInfo], _ seconds: Double) -> String {

@@ -16,6 +16,7 @@ extension Request {
             .leaveSession,
             .endSession, .uploadFile, .acceptFile, .declineFile:
             .room
+        case .policy(_?, _): .room
         default: readsBeforeWriting ? .room : nil
         }
     }

@@ -126,6 +126,8 @@ actor RequestRouter: LoopActor {
             return try await rooms.join(target, at: addresses, for: client)
         case .dialMembers(let addresses): return try await rooms.dial(addresses)
         case .adoptPrimary: return try await PrimaryAdoption(node: node).run()
+        case .policy(let word, let survivor):
+            return try await PolicyService(node: node).run(word, survivorMilliseconds: survivor)
         case .leaveRoom: return try await rooms.leave()
         case .removeMember(let member): return try await rooms.remove(member)
         case .closeRoom: try await node.requireRoom().node.closeRoster()

@@ -14,6 +14,7 @@ package enum Request: Encodable, Sendable {
         initial: Bool? = nil
     )
     case createRoom(name: String)
+    case policy(policy: String? = nil, survivorMilliseconds: Int? = nil)
     case listKeptRooms
     case recoverRoom(room: String)
     case joinRoom(target: String, at: String? = nil, addresses: [String]? = nil)
@@ -112,6 +113,7 @@ package enum Request: Encodable, Sendable {
         case createRoom = "room.create"
         case joinRoom = "room.join"
         case adoptPrimary = "room.adopt"
+        case policy = "room.policy"
         case leaveRoom = "room.leave"
         case listKeptRooms = "room.kept"
         case recoverRoom = "room.recover"

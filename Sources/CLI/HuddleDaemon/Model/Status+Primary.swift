@@ -8,9 +8,9 @@ extension Status.Room {
                 "start a member that has it, or run 'huddle adopt' if all members were down at once"
             )
         }
-        let effect: String =
-            suspended == nil ? "no lock is granted" : "writes are refused and no lock is granted"
-        let problem: String = "this side is not the primary partition, so \(effect)"
+        let waiting: String = suspended == nil ? "locks" : "writes and locks"
+        let problem: String =
+            "this side is not the primary partition, so messages and files work, but \(waiting) do not"
         guard let waitsFor else {
             return (
                 "\(problem): enough voters are in reach, but they have not formed a view yet",
@@ -19,23 +19,10 @@ extension Status.Room {
         }
         let isOne: Bool = waitsFor.count == 1 && waitsFor.members.count == 1
         return (
-            "\(problem): it waits for \(waitsFor.description)",
+            "\(problem): it waits for \(waitsFor.text ?? "more voters")",
             isOne
                 ? "start or reconnect that machine, or run 'huddle adopt' if it is gone for good"
                 : "start or reconnect those machines, or run 'huddle adopt' if they are gone for good"
         )
-    }
-}
-
-extension Status.MissingVoters {
-    fileprivate var description: String {
-        let names: String = members.map(\.name).joined(separator: ", ")
-        let noun: String = areServers ? "server" : "member"
-        guard members.count >= count else {
-            return "\(count) more \(noun)\(count == 1 ? "" : "s")"
-                + (members.isEmpty ? "" : ", including \(names)")
-        }
-        guard members.count > 1 else { return "the \(noun) \(names)" }
-        return (members.count > count ? "\(count) of " : "") + "the \(noun)s \(names)"
     }
 }

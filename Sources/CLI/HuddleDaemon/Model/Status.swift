@@ -58,7 +58,7 @@ package struct Status: Codable, Sendable {
         package var id: String?
         /// The voters that this side needs in order to be the primary one.
         package var waitsFor: MissingVoters?
-        /// After this time, a side without a majority goes on.
+        /// After this time, a side that is not primary takes all writes as mergeable.
         package var survivorMilliseconds: Int64?
         /// Present if no other member was ever in it.
         package var wasAlwaysAlone: Bool?
@@ -70,6 +70,8 @@ package struct Status: Codable, Sendable {
         package let count: Int
         package let members: [MemberKey]
         package let areServers: Bool
+        /// The same in words; a node of version 1 has none.
+        package var text: String?
     }
 
     package enum Phase: String, Codable, Sendable { case none, connecting, joined, left }

@@ -47,7 +47,7 @@ struct PrimaryAdoption {
     /// A view stays primary for a moment after its members have gone, so a read has to confirm it.
     private func isPrimary(_ room: Room, confirmedBy deadline: Instant) async -> Bool {
         guard await room.view?.isPrimary == true,
-            (try? await node.catchUp(within: deadline - node.instant)) != nil,
+            (try? await node.catchUp(isFinal: false, within: deadline - node.instant)) != nil,
             let view = await room.view
         else { return false }
         return view.isPrimary && view.isUsable

@@ -40,7 +40,10 @@ actor RoomService: LoopActor {
 
     /// Returns to the stored room of this name, or creates it.
     func create(_ name: String) async throws -> EnteredRoom {
-        if let room = try await node.resumeRoom(named: name, at: []) { return await describe(room) }
+        if let room = try await node.resumeRoom(named: name, at: []) {
+            if await node.hasLeftAvailable { log(PolicyService.upgradeNotice) }
+            return await describe(room)
+        }
         try await RoomName.requireUnused(name, by: node, left: leftRooms)
         return EnteredRoom(room: try await node.createRoom(named: name).name)
     }

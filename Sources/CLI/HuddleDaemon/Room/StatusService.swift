@@ -134,11 +134,13 @@ struct StatusService: Sendable {
         let leader: String? = view?.leader?.fingerprint
         let listed: [Status.Member] = members.filter { $0.fingerprint == leader }
         let isLeaderAway: Bool = !listed.isEmpty && !listed.contains(where: \.isPresent)
-        let waitsFor: Status.MissingVoters? = await node.missingQuorum.map {
-            Status.MissingVoters(
-                count: $0.count,
-                members: $0.nodes.map(directory.describe),
-                areServers: $0.areServers
+        let waitsFor: Status.MissingVoters? = await node.missingQuorum.map { missing in
+            let voters: [MemberKey] = missing.nodes.map(directory.describe)
+            return Status.MissingVoters(
+                count: missing.count,
+                members: voters,
+                areServers: missing.areServers,
+                text: missing.describe(names: voters.map(\.name))
             )
         }
         return await Status.Room(
