@@ -192,7 +192,7 @@ let package = Package(
             "Lab/DaemonSimulator",
             [
                 "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
-                "MeshWire",
+                "MeshSimulator", "MeshWire",
             ]
         ),
         layer(
@@ -383,7 +383,7 @@ let package = Package(
             [
                 "HuddleTesting", "GroupActivities", "Huddle", "MeshEngine", "MeshFaults",
                 "MeshMessaging", "MeshSession", "MeshStore", "MeshTransport", "MeshWire",
-                "CoinRush",
+                "CoinRush", "DaemonSimulator",
             ]
         ),
         tests("ApplicationTests", ["HuddleTesting", "Huddle", "MeshWire", "TicketOffice"]),

@@ -78,7 +78,7 @@ enum Layers {
         ],
         "DaemonSimulator": [
             "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
-            "MeshWire",
+            "MeshSimulator", "MeshWire",
         ],
         "HuddleBench": [
             "HuddleMeasurement",

@@ -11,7 +11,7 @@ enum SimCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let options = try SimOptions(invocation)
-        if options.runsDaemons { return try await SimDaemon.run(options) }
+        if let layer = options.daemonLayer { return try await SimDaemon.run(layer, options) }
         if !options.scenarios.isEmpty { return try SimScenario.run(options) }
         if let path = options.script { return play(try parse(path, RunScript.init(parsing:))) }
         if options.explores { return SimExplore.run(options) }

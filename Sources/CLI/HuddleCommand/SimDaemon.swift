@@ -6,20 +6,23 @@ import MeshFaults
 import MeshSimulator
 import MeshWire
 
-/// `huddle sim --layer daemon` and `office`; a process has one virtual clock, so its seeds run one after another.
+/// `huddle sim` with whole daemons; a process has one virtual clock, so its seeds run one after another.
 enum SimDaemon {
+    enum Layer: String { case daemon, office, apps }
+
     @MainActor
-    static func run(_ options: SimOptions) async throws(Failure) -> Int32 {
-        guard options.nodes.map(DaemonRun.nodeCounts.contains) != false,
+    static func run(_ layer: Layer, _ options: SimOptions) async throws(Failure) -> Int32 {
+        let sizes: ClosedRange<Int> = layer == .apps ? AppsRun.nodeCounts : DaemonRun.nodeCounts
+        guard options.nodes.map(sizes.contains) != false,
             options.scenarios.isEmpty, options.script == nil, !options.explores,
             !options.showsFigures
         else {
             throw .usage(
-                "--layer \(options.runsOffice ? "office" : "daemon") takes --seeds or --replay, with --time, --policy and 2 to 4 --nodes",
+                "--layer \(layer) takes --seeds or --replay, with --time, --policy and \(sizes.lowerBound) to \(sizes.upperBound) --nodes",
                 command: "sim"
             )
         }
-        guard !options.runsOffice || options.nodes == nil && options.time == nil else {
+        guard layer != .office || options.nodes == nil && options.time == nil else {
             throw .usage(
                 "--layer office draws its machines and lasts a week, so it takes neither --nodes nor --time",
                 command: "sim"
@@ -29,11 +32,11 @@ enum SimDaemon {
         for seed in options.replay.map({ $0...$0 }) ?? options.seeds {
             let report: DaemonRun.Report
             do {
-                report = try await run(seed, options)
+                report = try await run(seed, layer, options)
             } catch {
                 throw Failure("system", "seed \(seed) cannot run: \(error)")
             }
-            print(options.isJSON ? json(report).description : text(report, options))
+            print(options.isJSON ? json(report).description : text(report, layer, options))
             (count, failures) = (count + 1, failures + (report.violation == nil ? 0 : 1))
             if failures > 0, options.endsAtFailure { break }
         }
@@ -45,20 +48,33 @@ enum SimDaemon {
         return failures == 0 ? ExitCode.success : 1
     }
 
-    private static func run(_ seed: UInt64, _ options: SimOptions) async throws -> DaemonRun.Report
-    {
+    private static func run(
+        _ seed: UInt64,
+        _ layer: Layer,
+        _ options: SimOptions
+    ) async throws -> DaemonRun.Report {
         let trace: (@Sendable (String) -> Void)? =
             options.replay == nil ? nil : { @Sendable in print($0) }
-        guard !options.runsOffice else {
-            return try await OfficeRun(seed: seed, policy: policy(of: options)).run(trace: trace)
+        let policy: Huddle.PartitionPolicy? = policy(of: options)
+        switch layer {
+        case .daemon:
+            return try await DaemonRun(
+                seed: seed,
+                nodes: options.nodes,
+                duration: options.time,
+                policy: policy
+            )
+            .run(trace: trace)
+        case .office: return try await OfficeRun(seed: seed, policy: policy).run(trace: trace)
+        case .apps:
+            return try await AppsRun(
+                seed: seed,
+                nodes: options.nodes,
+                duration: options.time,
+                policy: policy
+            )
+            .run(trace: trace)
         }
-        return try await DaemonRun(
-            seed: seed,
-            nodes: options.nodes,
-            duration: options.time,
-            policy: policy(of: options)
-        )
-        .run(trace: trace)
     }
 
     private static func policy(of options: SimOptions) -> Huddle.PartitionPolicy? {
@@ -69,7 +85,11 @@ enum SimDaemon {
         }
     }
 
-    private static func text(_ report: DaemonRun.Report, _ options: SimOptions) -> String {
+    private static func text(
+        _ report: DaemonRun.Report,
+        _ layer: Layer,
+        _ options: SimOptions
+    ) -> String {
         let line: String =
             "seed \(report.seed)  \(report.violation == nil ? "ok" : "FAILED")  "
             + "trace \(hexadecimal(report.trace))  n=\(report.nodes)  "
@@ -88,7 +108,7 @@ enum SimDaemon {
               seed \(report.seed) breaks the invariant: \(rule)
               seen: \(detail)
               commit: \(SourceCommit.name)
-              replay it: huddle sim --replay \(report.seed)\(nodes)\(time)\(policy) --layer \(options.runsOffice ? "office" : "daemon")
+              replay it: huddle sim --replay \(report.seed)\(nodes)\(time)\(policy) --layer \(layer)
             """
     }
 

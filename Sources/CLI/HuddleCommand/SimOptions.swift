@@ -23,10 +23,8 @@ struct SimOptions: Sendable {
     let time: Duration?
     let policy: PartitionPolicy?
     let layer: SimulatedLayer
-    /// Whether whole daemons run, rather than one of the protocol's layers.
-    let runsDaemons: Bool
-    /// Whether those daemons go through an office's week.
-    let runsOffice: Bool
+    /// Set if whole daemons run, rather than one of the protocol's layers.
+    let daemonLayer: SimDaemon.Layer?
     let jobs: Int
     let isJSON: Bool
     let isLong: Bool
@@ -57,11 +55,10 @@ struct SimOptions: Sendable {
             "survivor": .majority(survivor: .seconds(5)),
         ]
         policy = try invocation.choice("--policy") { policies[$0] }
-        runsOffice = invocation.value("--layer")?.lowercased() == "office"
-        runsDaemons = runsOffice || invocation.value("--layer")?.lowercased() == "daemon"
+        daemonLayer = SimDaemon.Layer(rawValue: invocation.value("--layer")?.lowercased() ?? "")
         layer =
             try invocation.choice("--layer") {
-                ["daemon", "office"].contains($0) ? .engine : SimulatedLayer(rawValue: $0)
+                SimDaemon.Layer(rawValue: $0) == nil ? SimulatedLayer(rawValue: $0) : .engine
             }
             ?? Self.defaultLayer
         jobs = try invocation.number("--jobs", in: 1...256) ?? Parallel.cores

@@ -5,7 +5,7 @@ import MeshWire
 
 /// The machines of one simulation, whose programs take a step every tenth of a virtual second.
 final class Cluster {
-    private static let tick: Duration = .milliseconds(100)
+    static let tick: Duration = .milliseconds(100)
 
     let simulation: Simulation
     let ledger: Ledger
@@ -91,10 +91,14 @@ final class Cluster {
         for machine in machines { machine.finish() }
     }
 
-    /// Starts the daemons, and lets them into one room.
-    func formRoom(policy: PartitionPolicy = .available) async throws {
+    /// Starts the daemons, and lets them into one room; without a `policy`, it has the library's default.
+    func formRoom(policy: PartitionPolicy? = nil) async throws {
         for machine in machines { try await machine.start() }
-        _ = try await machines[0].node?.createRoom(named: "simulation", policy: policy)
+        if let policy {
+            _ = try await machines[0].node?.createRoom(named: "simulation", policy: policy)
+        } else {
+            _ = try await machines[0].node?.createRoom(named: "simulation")
+        }
         machines[0].didEnterRoom()
         let hasFormed: Bool = try await run(for: .seconds(120)) {
             machines.allSatisfy { faults.administrator.join($0) && $0.stay != nil }
@@ -115,18 +119,22 @@ final class Cluster {
         let end: Duration = ledger.now + limit
         while ledger.violation == nil, ledger.now < end {
             if await isDone() { return true }
-            for machine in machines { await machine.readOutput() }
-            try await faults.step(addsFaults: isActive && addsFaults)
-            for workload in workloads {
-                await workload.step()
-                for machine in machines
-                where isActive && machine.isResponsive && machine.stay != nil {
-                    await workload.act(on: machine)
-                }
-            }
-            for machine in machines { await machine.writeRequests() }
+            try await step(isActive: isActive, addsFaults: addsFaults)
             try await simulation.clock.sleep(for: Self.tick)
         }
         return false
+    }
+
+    /// Lets the programs read their output, act, and write their requests.
+    func step(isActive: Bool, addsFaults: Bool) async throws {
+        for machine in machines { await machine.readOutput() }
+        try await faults.step(addsFaults: isActive && addsFaults)
+        for workload in workloads {
+            await workload.step()
+            for machine in machines where isActive && machine.isResponsive && machine.stay != nil {
+                await workload.act(on: machine)
+            }
+        }
+        for machine in machines { await machine.writeRequests() }
     }
 }

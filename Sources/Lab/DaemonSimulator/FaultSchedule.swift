@@ -28,8 +28,9 @@ final class FaultSchedule {
         nextFault = ledger.now + ledger.seconds(1...interval)
     }
 
-    /// Gives all links one of these delays in seconds, and one of these rates of loss.
-    func impairLinks(delay: ClosedRange<Double>, losses: [Double]) {
+    /// Gives all links one of these delays in seconds, and one of these rates of loss; returns the delay.
+    @discardableResult
+    func impairLinks(delay: ClosedRange<Double>, losses: [Double]) -> Duration {
         var conditions: LinkConditions = LinkConditions()
         conditions.delay = ledger.seconds(delay)
         if let loss = ledger.pick(losses), loss > 0 {
@@ -37,6 +38,7 @@ final class FaultSchedule {
         }
         network.set(conditions)
         ledger.note("links: \(conditions)")
+        return conditions.delay
     }
 
     var isIdle: Bool { repairs.isEmpty && !administrator.isBusy }

@@ -13,6 +13,8 @@ final class Ledger {
         case presence = "an ephemeral value lasts as long as its owner"
         case quorum = "locks and writes work while most servers are up"
         case expiry = "a temporary member expires"
+        case finality = "the answer to a write or a read is final"
+        case progress = "applications work between faults and after them"
     }
 
     var random: SeededGenerator

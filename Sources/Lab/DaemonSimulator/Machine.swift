@@ -61,6 +61,7 @@ final class Machine {
     private let ledger: Ledger
     private var disk: MemoryDisk = MemoryDisk(isDurable: true)
     private var process: (host: SimulatedHost, daemon: Daemon)?
+    private var shutdown: Task<Void, Never>?
     private var incarnation: Int = 0
     private var programs: [Program] = []
     private var programCount: Int = 0
@@ -86,6 +87,7 @@ final class Machine {
 
     /// Starts the daemon; unless the machine is outside the room, it resumes that.
     func start() async throws {
+        await waitForShutdown()
         for path in [places.state, places.data, downloads.path] {
             try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         }
@@ -128,8 +130,11 @@ final class Machine {
         }
         await disconnectPrograms()
         await daemon.stop()
-        if end == .shutdown { Task { await host.node.stop() } }
+        if end == .shutdown { shutdown = Task { await host.node.stop() } }
     }
+
+    /// Waits until a process that is shutting down has ended.
+    func waitForShutdown() async { await shutdown.take()?.value }
 
     /// Kills the process of a machine that never returns.
     func lose() async {
@@ -152,6 +157,16 @@ final class Machine {
         process?.host.pause(for: duration)
         pausedUntil = ledger.now + duration
         disturb(for: duration)
+    }
+
+    /// Announces a sleep to the node, as logind does, and then freezes the process.
+    func sleep(for duration: Duration) async {
+        guard let node else { return }
+        ledger.note("\(name) prepares for sleep")
+        await node.prepareForSleep()
+        pause(for: duration)
+        // The node runs this when the pause is over.
+        Task { await node.didWake() }
     }
 
     /// Records that a fault concerns it for some time.

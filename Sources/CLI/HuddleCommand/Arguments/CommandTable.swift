@@ -837,8 +837,8 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--layer",
                 "LAYER",
-                "consensus, transport, daemon or office (default: engine)",
-                choices: ["engine", "consensus", "transport", "daemon", "office"]
+                "consensus, transport, daemon, office or apps (default: engine)",
+                choices: ["engine", "consensus", "transport", "daemon", "office", "apps"]
             ),
             .value("--shrink", "TIME", "time limit for minimizing a failure (default: 60s)"),
             .flag("--long", "with --scenario: include a folder's long scenarios"),
