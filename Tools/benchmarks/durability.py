@@ -22,7 +22,7 @@ from servers import FAILURES, VALUE, Node, Server, etcd_cluster, leader_of, retr
 
 def kill_rounds(policy: str, rounds: int) -> bool:
     """Each node counts up in a key that it writes in this round only; the last round fills the store."""
-    with room(5, policy) as nodes, ThreadPoolExecutor(5) as pool:
+    with room(5, "--policy", policy) as nodes, ThreadPoolExecutor(5) as pool:
         filled = FULL_KEYS - 1 - 5 * rounds
         fill(nodes[0], filled)
         acknowledged: dict[str, int] = {}
@@ -95,14 +95,14 @@ def compare_rates(ours: Callable[[], Client], theirs: Callable[[], Client], name
 
 
 def writes() -> bool:
-    with room(3, "majority") as nodes, etcd_cluster() as members:
+    with room(3) as nodes, etcd_cluster() as members:
         node, member = leader_of(nodes), leader_of(members)
         ratios = [compare_rates(node.connect, member.connect, "etcd", clients) for clients in (1, 16, 64)]
     return ratios[-1] >= 1.1
 
 
 def compare(program: str) -> bool:
-    with room(3, "majority") as nodes, room(3, "majority", program) as others:
+    with room(3) as nodes, room(3, program=program) as others:
         node, other = leader_of(nodes), leader_of(others)
         return min(compare_rates(node.connect, other.connect, "other", clients) for clients in (1, 64)) >= 1
 
@@ -110,7 +110,7 @@ def compare(program: str) -> bool:
 def etcd() -> bool:
     ours: dict[str, list[float]] = defaultdict(list)
     theirs: dict[str, list[float]] = defaultdict(list)
-    with room(3, "majority") as nodes, etcd_cluster() as members:
+    with room(3) as nodes, etcd_cluster() as members:
         for _ in range(10):
             sample(nodes, ours)
             sample(members, theirs)
@@ -124,7 +124,7 @@ def etcd() -> bool:
 
 def scale() -> bool:
     results = []
-    with room(1, "majority") as (node,):
+    with room(1) as (node,):
         for done, total in (0, 10_000), (10_000, 100_000):
             for number in range(done, total):
                 node.put(f"k{number % 100}")
@@ -158,7 +158,7 @@ def capture_handshakes(invite: Any, folder: Path) -> list[bytes]:
 
 def flood() -> bool:
     """Replays valid handshakes at the leader from 256 ports for ten seconds."""
-    with room(3, "available") as nodes:
+    with room(3) as nodes:
         host, guest = nodes[0], nodes[2]
         invite = host.ask("invite.open", uses=10)
         datagrams = capture_handshakes(invite, host.folder)

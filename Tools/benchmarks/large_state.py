@@ -83,7 +83,7 @@ def diverge(nodes: Sequence[Node], count: int) -> None:
 
 
 def time_operations(keys: int, times: dict[str, list[float]], observers: dict[str, Observer]) -> None:
-    with room(3, "available", joined=2) as nodes:
+    with room(3, "--policy", "available", joined=2) as nodes:
         first, last = nodes[0], nodes[2]
 
         def measure(name: str, watched: Sequence[Node], action: Callable[[], object]) -> None:
@@ -129,7 +129,7 @@ def write_rates() -> tuple[float, float]:
 
     The runs are long enough together for the larger room to write snapshots, and so all of them count.
     """
-    with room(3, "majority") as large, room(3, "majority") as small:
+    with room(3) as large, room(3) as small:
         sides = []
         for nodes, count in (large, FULL_KEYS - 1), (small, 999):
             fill(nodes[0], count)

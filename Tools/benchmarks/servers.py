@@ -153,12 +153,12 @@ def retry(action: Callable[[], object]) -> float:
 
 
 @contextmanager
-def room(count: int, policy: str, program: str = HUDDLE, joined: int | None = None) -> Iterator[list[Node]]:
-    """Starts nodes, of which the first `joined`, by default all, share a room."""
+def room(count: int, *options: str, program: str = HUDDLE, joined: int | None = None) -> Iterator[list[Node]]:
+    """Starts nodes, of which the first `joined`, by default all, share a room that is created with `options`."""
     with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
         nodes = [Node(Path(folder, f"n{index}"), program) for index in range(count)]
         try:
-            nodes[0].start("--room", "bench", "--policy", policy)
+            nodes[0].start("--room", "bench", *options)
             retry(lambda: nodes[0].put("start"))
             for node in nodes[1:]:
                 node.start("--no-room")

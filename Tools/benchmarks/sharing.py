@@ -152,7 +152,7 @@ def peak(node: Node) -> int:
 
 
 def large() -> bool:
-    with room(2, "available") as nodes:
+    with room(2) as nodes:
         before = [peak(node) for node in nodes]
         offer(nodes[0], nodes[1], 5000)
         is_equal = finish(*nodes)
@@ -163,7 +163,7 @@ def large() -> bool:
 
 
 def many() -> bool:
-    with room(2, "available") as (sender, receiver):
+    with room(2) as (sender, receiver):
         for number in range(10_000):
             path = sender.folder / f"tree/{number % 100}/{number}"
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -177,7 +177,7 @@ def many() -> bool:
 
 
 def loose() -> bool:
-    with room(2, "available") as (sender, receiver):
+    with room(2) as (sender, receiver):
         receiver.kill()
         receiver.start("--accept", "all", "--accept-dir", f"{receiver.folder}/in")
         retry(lambda: receiver.room().get("viewSize") == 2)
@@ -203,7 +203,7 @@ def kills() -> bool:
     def sent() -> int:
         return int(Path("/proc/net/dev").read_text().split("lo:")[1].split()[0])
 
-    with room(2, "available") as (sender, receiver):
+    with room(2) as (sender, receiver):
         before = sent()
         offer(sender, receiver, 300)
         for share in 0.25, 0.5, 0.75:
