@@ -20,7 +20,7 @@ struct InventoryTests {
         arguments: 1...2
     )
     func sales(seed: UInt64) async throws {
-        let stage = try await Stage(3, .majority, isDurable: true)
+        let stage = try await Stage(3, isDurable: true)
         var random = SeededGenerator(seed: seed)
         try await stage.run(0) {
             _ = try await $0.values.import(

@@ -7,7 +7,7 @@ import Testing
 struct LogAndArbiterTests {
     @Test("a host that is cut off and its stand-in do not both sell a seat")
     func staleDecision() async throws {
-        let stage = try await Stage(3, .majority)
+        let stage = try await Stage(3)
         let isCut = Box(false)
         for index in 0..<3 {
             try await stage.run(index) { session in
@@ -47,7 +47,7 @@ struct LogAndArbiterTests {
 
     @Test("a log without values survives a power cut of all members", arguments: [1, 3])
     func powerCut(count: Int) async throws {
-        let stage = try await Stage(count, .majority, isDurable: true)
+        let stage = try await Stage(count, isDurable: true)
         try await stage.run(0) { for number: UInt8 in 0..<3 { try await $0.log.append([number]) } }
         try await stage.cutPowerAndRestartAll()
         #expect(try await stage.run(0) { await $0.log.entries.map(\.payload) } == [[0], [1], [2]])

@@ -11,7 +11,7 @@ struct SessionTests {
 
     @Test("readers go on when both sides of a partition have started the session")
     func startedTwice() async throws {
-        let stage = try await Stage(3, .available)
+        let stage = try await Stage(3)
         await stage.isolate(2)
         let loser = try await stage.run(2, in: "chat") { await $0.messages() }
         let winner = try await stage.run(0, in: "chat") { await $0.messages() }
@@ -95,7 +95,7 @@ struct SessionTests {
         arguments: [false, true]
     )
     func writeInFlight(leaves: Bool) async throws {
-        let stage = try await Stage(3, .majority)
+        let stage = try await Stage(3)
         let write = try await stage.start(2) { try await $0.values.set("order", to: [1]) }
         await stage.advance(0.001)
         let node = stage.members[2].node

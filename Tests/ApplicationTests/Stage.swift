@@ -9,10 +9,10 @@ final class Stage {
 
     init(
         _ count: Int,
-        _ policy: PartitionPolicy = .available,
+        _ policy: PartitionPolicy? = nil,
         isDurable: Bool = false
     ) async throws {
-        simulation = Simulation(seed: 1, policy: policy)
+        simulation = policy.map { Simulation(seed: 1, policy: $0) } ?? Simulation(seed: 1)
         simulation.network.set(delay: .milliseconds(5))
         for index in 0..<count {
             try await add(isDurable: isDurable)

@@ -6,7 +6,7 @@ import Testing
 struct JournalTests {
     @Test("under loss an attachment outlives the machine that added it, and a late one loads it")
     func outlives() async throws {
-        let party = try await Party(seed: 11, ["A", "B"], policy: .available)
+        let party = try await Party(seed: 11, ["A", "B"])
         party.simulation.network.set(loss: 0.02, delay: .milliseconds(10))
         try await party.gather()
         let bytes = Data((0..<300_000).map { UInt8(truncatingIfNeeded: $0 / 65_536 &+ $0) })

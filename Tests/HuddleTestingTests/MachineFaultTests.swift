@@ -79,9 +79,9 @@ struct MachineFaultTests {
         #expect(readers.map { $0.drain().count } == [1, 1])
     }
 
-    @Test("the minority of a majority room refuses writes")
+    @Test("a minority refuses writes, and its error suggests no shell command to a program")
     func policy() async throws {
-        let room = try await TestRoom(of: 3, policy: .majority)
+        let room = try await TestRoom(of: 3)
         room.network.partition([room.members[2]])
         await room.advance(3)
         try await room.run(as: 0) { try await $0.values.set("key", to: [1]) }

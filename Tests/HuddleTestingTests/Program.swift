@@ -88,13 +88,8 @@ struct Party {
     let participants: [SimulatedParticipant]
     let programs: [Program]
 
-    init(
-        seed: UInt64,
-        _ names: [String],
-        joinsAtOnce: Bool = true,
-        policy: PartitionPolicy? = nil
-    ) async throws {
-        let simulation = policy.map { Simulation(seed: seed, policy: $0) } ?? Simulation(seed: seed)
+    init(seed: UInt64, _ names: [String], joinsAtOnce: Bool = true) async throws {
+        let simulation = Simulation(seed: seed)
         var participants: [SimulatedParticipant] = []
         var programs: [Program] = []
         for name in names {

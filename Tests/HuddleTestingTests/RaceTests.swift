@@ -18,8 +18,8 @@ struct RaceTests {
     }
 
     /// Two programs on a network that delays and loses, as the seed has it.
-    private func pair(_ seed: UInt64, policy: PartitionPolicy? = nil) async throws -> Party {
-        let party = try await Party(seed: seed, ["A", "B"], policy: policy)
+    private func pair(_ seed: UInt64) async throws -> Party {
+        let party = try await Party(seed: seed, ["A", "B"])
         party.simulation.network.set(
             loss: 0.02,
             delay: .milliseconds(Int64(seed % 30)),
@@ -106,7 +106,7 @@ struct RaceTests {
     )
     func split() async throws {
         for (seed, seconds) in [(1, 10), (2, 10), (3, 90), (4, 90)] as [(UInt64, Int64)] {
-            let party = try await pair(seed, policy: .available)
+            let party = try await pair(seed)
             try await party.gather()
             let ids = await party.programs[0].present
             let simulation = party.simulation

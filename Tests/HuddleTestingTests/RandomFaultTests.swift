@@ -33,7 +33,7 @@ struct RandomFaultTests {
         arguments: 1...4 as ClosedRange<UInt64>
     )
     func injection(seed: UInt64) async throws {
-        let simulation = Simulation(seed: seed, policy: .majority)
+        let simulation = Simulation(seed: seed)
         for name in ["A", "B", "C"] { _ = try await simulation.participant(name, isDurable: true) }
         let first = simulation.participants[0]
         try await first.run { _ = try await first.node.room?.shared.values.set("k", to: [7]) }
@@ -98,7 +98,7 @@ struct RandomFaultTests {
 
     @Test("a partition splits the room while it lasts, and no longer")
     func partition() async throws {
-        let simulation = Simulation(seed: 1, policy: .available)
+        let simulation = Simulation(seed: 1)
         for name in ["A", "B", "C"] { _ = try await simulation.participant(name) }
         let node = simulation.participants[0].node
         let before = try await simulation.participants[0].run { await node.room?.view?.epoch }

@@ -15,10 +15,10 @@ struct TestRoom {
     init(
         of count: Int,
         seed: UInt64 = 1,
-        policy: PartitionPolicy = .available,
+        policy: PartitionPolicy? = nil,
         isDurable: Bool = false
     ) async throws {
-        simulation = Simulation(seed: seed, policy: policy)
+        simulation = policy.map { Simulation(seed: seed, policy: $0) } ?? Simulation(seed: seed)
         simulation.network.set(delay: .milliseconds(5))
         var (rooms, sessions) = ([Room](), [Session]())
         for index in 0..<count {
@@ -32,6 +32,34 @@ struct TestRoom {
     }
 
     func advance(_ seconds: Double) async { await simulation.advance(by: .seconds(seconds)) }
+
+    /// Cuts these members off from the others, and lets time pass.
+    func cutOff(_ indices: Int..., waiting seconds: Double = 3) async {
+        network.partition(indices.map { members[$0] })
+        await advance(seconds)
+    }
+
+    /// Ends all partitions, and waits until the members agree.
+    func heal() async throws {
+        network.heal()
+        try await simulation.settle(within: .seconds(60))
+        await advance(1)
+    }
+
+    /// Returns the error of Huddle that `body` throws as a member, or `nil` if it succeeds.
+    func failure(
+        as index: Int,
+        _ body: @escaping @MainActor (Session) async throws -> Void
+    ) async throws -> HuddleError? {
+        do {
+            try await run(as: index, body)
+            return nil
+        } catch ValueError.failed(let error) {
+            return error
+        } catch let error as HuddleError {
+            return error
+        }
+    }
 
     /// Runs `body` as a member, with its handle of the session.
     @discardableResult

@@ -238,15 +238,15 @@ struct ActivityTests {
         await #expect(throws: HuddleError.self) { try await pair.anna.activate("play") }
     }
 
-    @Test("a participant cut off from a majority is away, and back when they meet")
-    func suspended() async throws {
+    @Test("a participant cut off from a majority stays in its session, and misses nothing")
+    func minority() async throws {
         let stage = try Stage()
         defer { stage.remove() }
         let nodes = [
             try await stage.start("anna"), try await stage.start("ben"),
             try await stage.start("cleo"),
         ]
-        let hall = try await nodes[0].createRoom(named: "hall", policy: .majority)
+        let hall = try await nodes[0].createRoom(named: "hall")
         _ = try await nodes[1].join(hall)
         let room = try await nodes[2].join(hall)
         let (mine, _) = try await nodes[0].activate("play")
@@ -255,12 +255,16 @@ struct ActivityTests {
         let participant = try await yours.join()
         var heard = await Heard(yours)
         #expect(await heard.next() == .joined(participant))
+        let updates = await room.updates()
         await nodes[2].cut([.port(nodes[0].port), .port(nodes[1].port)])
         for node in nodes.dropLast() { await node.cut([.port(nodes[2].port)]) }
-        #expect(await heard.next() == .away)
+        for await case .view(let view) in updates where view.suspension != nil { break }
+        let laterUpdates = await room.updates()
         for node in nodes { await node.heal() }
-        #expect(await heard.next() == .back)
+        for await case .view(let view) in laterUpdates where view.isPrimary { break }
         #expect(await yours.localParticipant?.id == participant.id)
+        try await yours.leave()
+        #expect(await heard.next() == .invalidated(.left))
         for node in nodes { await node.stop() }
     }
 

@@ -59,7 +59,7 @@ package final class PlaybackRoom {
             _ = world.addNode(clock: clock)
             start(index)
         }
-        try request { .createRoom($0, name: "room", policy: .available) }
+        try request { .createRoom($0, name: "room", policy: .majority) }
         try wait("the room's record comes") { record != nil }
         for index in 1..<count { rejoin(index) }
         try wait("all are in the room") { isSettled(count) }

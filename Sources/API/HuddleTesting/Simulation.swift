@@ -58,12 +58,12 @@ public final class Simulation: Sendable {
     /// A simulation without participants; the same seed gives the same run again.
     ///
     /// Its room follows `policy` during partitions.
-    public convenience init(seed: UInt64, policy: PartitionPolicy = .available) {
+    public convenience init(seed: UInt64, policy: PartitionPolicy = .majority) {
         self.init(seed: seed, isOrdered: false, policy: policy)
     }
 
     /// If `isOrdered`, simultaneous events keep their order, so that a burst arrives as it was sent.
-    package init(seed: UInt64, isOrdered: Bool, policy: PartitionPolicy = .available) {
+    package init(seed: UInt64, isOrdered: Bool, policy: PartitionPolicy = .majority) {
         self.seed = seed
         self.policy = policy
         core = SimulationCore(seed: seed, isOrdered: isOrdered)

@@ -41,7 +41,7 @@ struct StateMachineTests {
 
     @Test("commands count once under loss and the leader's crash")
     func exactlyOnce() async throws {
-        let stage = try await Stage(3, .majority)
+        let stage = try await Stage(3)
         let accounts = try await stage.replicas(Account())
         stage.simulation.network.set(loss: 0.1, delay: .milliseconds(5), duplicate: 0.1)
         var writers: [Task<Void, any Error>] = []
@@ -61,7 +61,7 @@ struct StateMachineTests {
 
     @Test("a durable member keeps the state without the program, beyond the log's window")
     func keptWithoutCode() async throws {
-        let stage = try await Stage(1, .majority, isDurable: true)
+        let stage = try await Stage(1, isDurable: true)
         try await stage.add()
         try await stage.run(1, in: "bank") {
             try await $0.replicate(Account()).submit(.large, times: 40)
@@ -79,7 +79,7 @@ struct StateMachineTests {
         "a minority's calls say whether they may apply, and its replica rejoins after a long absence"
     )
     func minority() async throws {
-        let stage = try await Stage(3, .majority)
+        let stage = try await Stage(3)
         let accounts = try await stage.replicas(Account())
         await stage.isolate(2, waiting: 0)
         #expect(

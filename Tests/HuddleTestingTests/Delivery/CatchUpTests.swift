@@ -31,7 +31,7 @@ struct CatchUpTests {
 
     @Test("only an outage beyond the grace period is reported as a gap", arguments: [10.0, 45])
     func gap(outage: Double) async throws {
-        let room = try await TestRoom(of: 3, policy: .available)
+        let room = try await TestRoom(of: 3)
         let (events, reader) = (await room.sessions[2].events, await room.sessions[2].messages())
         room.network.partition([room.members[2]])
         await room.advance(outage - 1)
@@ -66,7 +66,7 @@ struct CatchUpTests {
 
     @Test("latest values cross after a long partition", arguments: [31.0, 35, 50], [1, 2])
     func latestAfterMerge(outage: Double, seed: UInt64) async throws {
-        let room = try await TestRoom(of: 4, seed: seed, policy: .available)
+        let room = try await TestRoom(of: 4, seed: seed)
         room.network.partition(Array(room.members.suffix(2)))
         await room.advance(1)
         for index in 0..<4 {
@@ -83,7 +83,7 @@ struct CatchUpTests {
 
     @Test("a participant that was dropped before it saw its own join gets the latest values")
     func latestAfterUnseenJoin() async throws {
-        let room = try await TestRoom(of: 3, policy: .majority(survivor: nil), isDurable: true)
+        let room = try await TestRoom(of: 3, isDurable: true)
         room.network.set(delay: .milliseconds(30))
         for index in 0...1 {
             try await room.run(as: index) { _ in

@@ -12,7 +12,7 @@ struct RandomDeliveryTests {
         let bounds: [UInt64] = range.split(separator: "..").compactMap { UInt64($0) }
         try #require(bounds.count == 2 && bounds[0] <= bounds[1], "expected seeds as A..B")
         for seed in bounds[0]...bounds[1] {
-            let simulation: Simulation = Simulation(seed: seed, policy: .available)
+            let simulation: Simulation = Simulation(seed: seed)
             let faults: [String] = try await Workload(simulation).run(in: simulation)
             if !faults.isEmpty { Issue.record("seed \(seed): \(faults.joined(separator: "\n"))") }
         }

@@ -84,7 +84,7 @@ struct HandleTests {
         "an activity that is ended outside the primary side ends here at once, and there after the merge"
     )
     func endInMinority() async throws {
-        let room = try await TestRoom(of: 3, policy: .available)
+        let room = try await TestRoom(of: 3)
         let groups = try await startActivity(in: room)
         room.network.partition([room.members[2]])
         await room.advance(3)

@@ -15,8 +15,7 @@ final class APIWorkload {
 
     init(seed: UInt64, model: APIModel) {
         mayPartition = seed.isMultiple(of: 2)
-        simulation =
-            mayPartition ? Simulation(seed: seed, policy: .available) : Simulation(seed: seed)
+        simulation = Simulation(seed: seed)
         random = SeededGenerator(seed: seed)
         self.model = model
     }

@@ -50,7 +50,7 @@ struct CoinRushTests {
 
     @Test("a crash of the host stops no frame loop, and a new host acts", arguments: 1...5)
     func hostCrash(seed: Int) async throws {
-        let simulation = Simulation(seed: UInt64(seed))
+        let simulation = Simulation(seed: UInt64(seed), policy: .available)
         let seats = try await startGame(in: simulation)
         let survivors = seats.dropFirst()
         try #require(seats.allSatisfy { $0.player.host?.name == "ada" })

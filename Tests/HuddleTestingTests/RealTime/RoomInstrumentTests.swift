@@ -21,15 +21,15 @@ struct RoomInstrumentTests {
         }
     }
 
-    @Test("a suspended side has no host")
-    func suspended() async throws {
-        let room = try await TestRoom(of: 3, policy: .majority)
-        let reader = await room.sessions[0].hostChanges()
-        room.network.partition([room.members[0]])
-        await room.advance(3)
-        #expect(reader.drain().map(\.isLocal) == [true, false])
-        #expect(await room.sessions[0].host == nil)
-        #expect(await room.sessions[2].host?.name == "m1")
+    @Test("each side of a partition has a host, and one remains afterward", arguments: [0, 2])
+    func hostsInPartition(cutOff: Int) async throws {
+        let room = try await TestRoom(of: 3)
+        let reader = await room.sessions[cutOff].hostChanges()
+        await room.cutOff(cutOff)
+        #expect(reader.drain().map(\.host?.name) == (cutOff == 0 ? ["m0"] : ["m0", "m2"]))
+        #expect(await room.sessions[1].host?.name == (cutOff == 0 ? "m1" : "m0"))
+        try await room.heal()
+        for session in room.sessions { #expect(await session.host?.name == "m0") }
     }
 
     @Test("link statistics follow the network")
