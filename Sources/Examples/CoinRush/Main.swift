@@ -26,7 +26,8 @@ enum CoinRush {
         if let invitation {
             room = try await node.join(Invitation(invitation))
         } else {
-            room = try await node.createRoom(named: "coin rush")
+            // Both sides of a partition keep scoring; a point that is lost in the merge does no harm.
+            room = try await node.createRoom(named: "coin rush", policy: .available)
             show("Others join with: CoinRush NAME \(try await room.invite(uses: 8).code)\n")
         }
         show("You are @. Enter turns you around, and Ctrl-D quits.\n")

@@ -3,11 +3,13 @@ import Huddle
 
 // Noughts and crosses for two, and as many as like to watch:
 //
-//     huddle up --detach
+//     huddle up --detach --policy available
 //     TurnGame
 //
 // One of them says `start`; the others find the table, now or later. The other lines it understands:
 // `sit x`, `sit o`, `play CELL`, `deal`, `show`, `leave`.
+//
+// With that policy, each side of a partition plays on, and one side's moves are rolled back afterward.
 
 @main
 struct TurnGame {
@@ -21,7 +23,7 @@ struct TurnGame {
             say(
                 isEligible
                     ? "in the room; type `start`, or wait for another member to start"
-                    : "not in a room; create one with `huddle up --detach`"
+                    : "not in a room; create one with `huddle up --detach --policy available`"
             )
         }
         defer { subscription.cancel() }
