@@ -117,33 +117,47 @@ struct DemoStory {
     /// Two writers want the same free value; the log gives it to one.
     private func raceForASeat() throws(Failure) {
         let rivals = [try stage.node("cleo"), try stage.node("dan")]
+        let winner: String = try race(rivals, for: "seat", loserCode: "conflict")
+        try check("seat", belongsTo: winner)
+        report.holds("two members race to create one key: \(winner) wins on every node")
+    }
+
+    /// Lets the writers create `key` at once, and returns the name of the only one that succeeds.
+    private func race(
+        _ writers: [DemoNode],
+        for key: String,
+        loserCode: String
+    ) throws(Failure) -> String {
         var requests: [ControlClient.Pending] = []
-        for rival in rivals {
-            let request: Request = .setValue(key: "seat", value: rival.name, ifAbsent: true)
-            requests.append(try rival.control.send(request))
+        for writer in writers {
+            let request: Request = .setValue(key: key, value: writer.name, ifAbsent: true)
+            requests.append(try writer.control.send(request))
         }
         var winners: [String] = []
-        for (rival, request) in zip(rivals, requests) {
+        for (writer, request) in zip(writers, requests) {
             do {
-                try rival.control.answer(to: request, within: .seconds(20))
-                winners.append(rival.name)
+                try writer.control.answer(to: request, within: .seconds(20))
+                winners.append(writer.name)
             } catch {
-                guard error.code == "conflict" else { throw error }
+                guard error.code == loserCode else { throw error }
             }
         }
         guard winners.count == 1 else {
             throw Failure("claim", "\(winners.count) of two competing writes succeeded; expected 1")
         }
+        return winners[0]
+    }
+
+    private func check(_ key: String, belongsTo winner: String) throws(Failure) {
         for node in present {
-            let value = try node.value("seat")
-            guard value == winners[0] else {
+            let value = try node.value(key)
+            guard value == winner else {
                 throw Failure(
                     "claim",
                     "\(node.name) read the wrong winner of the competing writes: \(value ?? "-")"
                 )
             }
         }
-        report.holds("two members race to create one key: \(winners[0]) wins on every node")
     }
 
     // MARK: 3
@@ -213,21 +227,20 @@ struct DemoStory {
             for node in side { try node.ask(.setFault(partition: ports)) }
         }
         let cut = SystemClock.now()
-        var primary = 0
-        for (index, side) in sides.enumerated() {
+        for (side, name) in zip(sides, names) {
             let word = try stage.waitForOneView(of: side, within: .seconds(15))
             guard side.contains(where: { $0.name == word.leader }) else {
-                throw Failure("claim", "\(names[index]) follows a leader it cannot reach")
+                throw Failure("claim", "\(name) follows a leader it cannot reach")
             }
-            if word.isPrimary { primary = index }
-            try side[0].ask(
-                .setValue(key: "side \(index)", value: names[index])
-            )
+            try DemoTraffic(stage: stage, nodes: side).greet()
         }
         report.holds(
-            "each partition has its own leader and accepts writes",
+            "each side has its own leader, and its members still talk",
             shown(SystemClock.now() - cut)
         )
+        let sellers: [DemoNode] = sides.compactMap(\.last)
+        let seller: String = try race(sellers, for: "last seat", loserCode: "suspended")
+        report.holds("both sides try to sell the last seat: only \(seller)'s, the primary, can")
         for node in nodes { try node.ask(.clearFaults(cutsOnly: true)) }
         let healed = SystemClock.now()
         let word = try stage.waitForOneView(of: nodes, within: .seconds(25), sameState: true)
@@ -236,16 +249,8 @@ struct DemoStory {
             "partition healed: \(nodes.count) members in one view, led by \(word.leader)",
             shown(took)
         )
-        for node in nodes {
-            let key = "side \(primary)"
-            let value = try node.value(key)
-            guard value == names[primary] else {
-                throw Failure("claim", "\(node.name) lost a write from the primary partition")
-            }
-        }
-        report.holds(
-            "all states match (\(word.state.prefix(8))) and include the primary partition's writes"
-        )
+        try check("last seat", belongsTo: seller)
+        report.holds("all states match (\(word.state.prefix(8))), and the seat was sold once")
         report.figure("heal", "partition healed, until states match", took)
     }
 }

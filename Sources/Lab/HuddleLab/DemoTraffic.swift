@@ -91,6 +91,22 @@ struct DemoTraffic {
         return try check(withheld: max(0, withheldCount() - withheldBefore))
     }
 
+    /// Sends one message from the first node, and waits until the other nodes have it.
+    func greet() throws(Failure) {
+        let listeners: ArraySlice<DemoNode> = nodes.dropFirst()
+        for node in listeners {
+            try node.ask(.openMessages(session: "demo", channel: "greeting", lane: "reliable"))
+        }
+        // The response is not awaited, because it also waits for participants that are out of reach.
+        _ = try send(0, from: nodes[0], "greeting", lane: "reliable")
+        for node in listeners {
+            try stage.wait("\(node.name) to receive a message", within: .seconds(10)) {
+                () throws(Failure) in
+                try received(by: node, "greeting", lane: "reliable").isEmpty ? nil : true
+            }
+        }
+    }
+
     /// Returns how many fast messages the first node has dropped instead of sending them.
     private func withheldCount() throws(Failure) -> Int {
         let peers: [PeerInfo] = try nodes[0].ask(.peers).decode(PeerList.self).peers
