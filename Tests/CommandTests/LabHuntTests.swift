@@ -8,7 +8,7 @@ struct LabHuntTests {
     /// A power cut of all nodes loses writes, because they have no disks.
     private static let forgetful = """
         { duration: "9s", nodes: 3, workload: [{ kind: "state", rate: "5/s" }], expect: ["state.lost_writes == 0"],
-          room: { policy: "available", durable: false }, faults: { kinds: ["pause", "link", "power-cut"], count: 4 } }
+          room: { durable: false }, faults: { kinds: ["pause", "link", "power-cut"], count: 4 } }
         """
 
     /// Counts its starts in its folder, and a check that fails if a node has started twice.
@@ -46,7 +46,7 @@ struct LabHuntTests {
             """
             huddle lab run out/smallest.json5 --out again >&2 || echo $?; huddle lab diff out again
             huddle lab run x.json5 --seed \(try #require(finding["seed"] as? Int)) | grep -c -e '^random fault' -e '^FAILED'
-            sed -i 's/available/majority/; s/false/true/' x.json5
+            sed -i 's/false/true/' x.json5
             huddle lab hunt x.json5 --seed 1 --runs 5 --out out; ls out; grep -c '<testsuite .*seed ' out/junit.xml
             """
         )

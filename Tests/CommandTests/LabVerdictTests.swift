@@ -19,7 +19,7 @@ struct LabVerdictTests {
         let failing: [String]
     }
 
-    private static let majority = #"room: { policy: "majority" },"#
+    private static let available = #"room: { policy: "available" },"#
 
     private static func kills(_ nodes: String..., at time: String) -> String {
         nodes.map { #"{ at: "\#(time)", fault: "kill", node: "\#($0)" }"# }.joined(separator: ",")
@@ -27,9 +27,8 @@ struct LabVerdictTests {
 
     static let rows = [
         Row(
-            testDescription: "three suspended nodes",
-            keys: majority
-                + #"timeline: [{ at: "1s", fault: "partition", groups: ["n1", "n2", "n3"] }]"#,
+            testDescription: "three nodes that are each alone",
+            keys: #"timeline: [{ at: "1s", fault: "partition", groups: ["n1", "n2", "n3"] }]"#,
             passing: ["room.components == 3 at end", "room.members == 3 during 0s..1s"],
             failing: [
                 "room.components == 1 at end", "room.components < 2 at end",
@@ -37,15 +36,36 @@ struct LabVerdictTests {
             ]
         ),
         Row(
-            testDescription: "a failover that never ends",
-            keys: majority
-                + "timeline: [\(kills("leader", at: "1s")), \(kills("leader", at: "4s"))]",
-            passing: ["failover.time.max < 2s during 0s..3s", "failover.time.max > 2s"],
+            testDescription:
+                "a failover that never ends, because the survivor's view is not primary",
+            keys: "timeline: [\(kills("leader", at: "1s")), \(kills("leader", at: "4s"))]",
+            passing: [
+                "failover.time.max < 2s during 0s..3s", "failover.time.max > 2s",
+                "room.components == 1 at end", "room.members == 1 at end",
+            ],
             failing: [
                 "failover.time.max < 1h", "failover.time.mean < 1h", "failover.time.count == 1",
-                "failover.time.count == 2", "room.components == 1 at end",
-                "room.members == 2 at end",
+                "failover.time.count == 2", "room.members == 2 at end",
             ]
+        ),
+        Row(
+            testDescription: "the same failovers in a room where every view takes writes",
+            keys: available
+                + "timeline: [\(kills("leader", at: "1s")), \(kills("leader", at: "4s"))]",
+            passing: ["failover.time.max < 1s", "failover.time.count == 2"],
+            failing: ["room.members == 2 at end"]
+        ),
+        Row(
+            testDescription: "a minority that talks, and whose writes are refused",
+            keys: """
+                workload: [{ kind: "state" }],
+                timeline: [{ at: "1s", fault: "partition", shape: "isolate:n3" }]
+                """,
+            passing: [
+                "room.components == 2 at end", "room.members == 1 at end",
+                "state.latency(n1).max < 2s", "state.latency(n3).max < 1s during 0s..0.9s",
+            ],
+            failing: ["state.latency(n3).max < 1h", "state.acked(n3) > 0 during 2s..6s"]
         ),
         Row(
             testDescription: "a view that still lists a killed node",
@@ -98,7 +118,7 @@ struct LabVerdictTests {
         ),
         Row(
             testDescription: "messages, writes, a transfer and a rejoin behind a partition",
-            keys: majority + """
+            keys: """
                 links: [{ rate: "1Mbit/s" }],
                 workload: [{ kind: "stream", lane: "reliable", to: "n3" }, { kind: "state" },
                            { kind: "bulk", to: "n2", bytes: 2000 },
@@ -144,6 +164,21 @@ struct LabVerdictTests {
             failing: ["fast.dropped > 0"]
         ),
     ]
+
+    @Test("the end of a minority's leader is no failover, since that side took no writes before")
+    func minorityLeader() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let text = """
+            { duration: "6s", nodes: 5,
+              timeline: [{ at: "1s", fault: "partition", groups: [["n1", "n2", "n3"], ["n4", "n5"]] },
+                         \(Self.kills("n4", at: "4s"))],
+              expect: ["room.members == 2 during 3s..3.9s", "room.components == 2 during 3s..6s",
+                       "failover.time.count == 0"] }
+            """
+        let outcome = try home.lab("run", text)
+        #expect(outcome.code == 0, "\(outcome.output)")
+    }
 
     private func firstRun(_ outcome: Program.Outcome) throws -> [String: Any] {
         try #require((outcome.json["runs"] as? [[String: Any]])?.first, "\(outcome.errors)")

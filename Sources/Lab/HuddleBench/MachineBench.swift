@@ -42,10 +42,7 @@ struct MachineBench {
     }
 
     private func measure(in folder: String) async throws -> Table {
-        let room: Room = try await start(Self.names[0], in: folder).createRoom(
-            named: "bench",
-            policy: .majority
-        )
+        let room: Room = try await start(Self.names[0], in: folder).createRoom(named: "bench")
         var sessions: [Session] = [try await room.standingSession("table")]
         for name in Self.names.dropFirst() {
             sessions.append(try await join(room, as: name, in: folder))

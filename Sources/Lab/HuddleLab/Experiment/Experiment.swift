@@ -30,7 +30,7 @@ package struct Experiment: Sendable {
     let warmup: Double
     let repeats: Int
     let nodes: NodeNames
-    private(set) var requiresMajority: Bool = false
+    private(set) var requiresMajority: Bool = true
     private(set) var isDurable: Bool = false
     /// The folder from which the traces are read, and in which the programs run.
     let folder: String
@@ -120,7 +120,7 @@ package struct Experiment: Sendable {
         timeline = try Timeline(fields["timeline"], nodes: nodes, duration: duration)
         if let room = fields["room"] {
             let settings: Fields = try Fields(room, keys: ["policy", "durable"])
-            requiresMajority = try settings["policy"]?.choice("policy") == Policy.majority
+            requiresMajority = try settings["policy"]?.choice("policy") != Policy.available
             isDurable = try settings["durable"]?.flag() ?? false
         }
         try readCells(links: fields["links"], matrix: fields["matrix"])

@@ -2,9 +2,9 @@
 ///
 /// A view can be out of date. Where it contradicts what is known, a gauge has a range of values.
 ///
-/// `room.members` is a range if a view lists a stopped node or lacks a working leader; a suspended
-/// node counts the members that it receives from. `room.components` is 0 to 1 if the running nodes
-/// are connected but none has a working leader.
+/// `room.members` is a range if a view lists a stopped node or lacks a working leader.
+/// `room.components` is 0 to 1 if the running nodes are connected but none has a working leader.
+/// Both describe who can talk to whom, so a side that is not primary counts like any other.
 struct RoomGauges: Sendable {
     private(set) var samples: [Sample] = []
     private var running: Set<Int>
@@ -18,8 +18,11 @@ struct RoomGauges: Sendable {
 
     var hasRunningNode: Bool { !running.isEmpty }
 
-    /// The nodes whose view names `leader`.
-    func followers(of leader: Int) -> Set<Int> { Set(views.filter { $1.leader == leader }.keys) }
+    /// The nodes whose view names `leader`, and whose writes therefore stop when it fails.
+    func followers(of leader: Int) -> Set<Int> {
+        // A side that already refuses writes has nothing to fail over.
+        Set(views.filter { $1.leader == leader && ($1.isOnWritingSide || !$1.isUsable) }.keys)
+    }
 
     mutating func install(_ view: ViewReport, on node: Int, at time: Double) {
         guard running.contains(node) else { return }
@@ -75,7 +78,7 @@ struct RoomGauges: Sendable {
         }
     }
 
-    /// Returns the running leader under which a view takes writes.
+    /// Returns the leader of a view that has formed, if that leader is running.
     private func workingLeader(of view: ViewReport) -> Int? {
         guard view.isUsable, let leader = view.leader, views[leader] != nil else { return nil }
         return leader
@@ -83,7 +86,7 @@ struct RoomGauges: Sendable {
 
     /// From the members that are known to be there, to those that the node counts.
     private func size(of view: ViewReport) -> ClosedRange<Int> {
-        let counted: Int = view.heard ?? view.members.count
+        let counted: Int = view.members.count
         let alive: Int = Set(view.members).count { views[$0] != nil }
         // A view without a working leader is not whole.
         let whole: Int = view.members.count - (workingLeader(of: view) == nil ? 1 : 0)

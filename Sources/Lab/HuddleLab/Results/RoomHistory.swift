@@ -21,7 +21,7 @@ struct RoomHistory: Sendable {
         let stoppedNode: Int?
     }
 
-    /// The time from a leader's end until one of its followers has a new usable view.
+    /// The time from a leader's end until one of its followers has a new view that takes writes.
     private struct Failover {
         let start: Double
         let followers: Set<Int>
@@ -157,7 +157,7 @@ struct RoomHistory: Sendable {
             guard case .view(let view) = record.event,
                 let earlier = previous.updateValue((position, view), forKey: record.node)
             else { continue }
-            if view.isUsable, earlier.view.heard == nil, earlier.view.leader == view.leader {
+            if view.isUsable, earlier.view.leader == view.leader {
                 positions.insert(earlier.position)
             }
         }
@@ -177,14 +177,14 @@ struct RoomHistory: Sendable {
 
     private mutating func addView(_ view: ViewReport, _ record: Record) {
         let name: String = view.leader.map { experiment.nodes.all[$0] } ?? "none"
-        let leader: Int? = view.isUsable ? view.leader : nil
+        let leader: Int? = view.takesWrites ? view.leader : nil
         let size: Int = view.members.count
         if view.isUsable { installed[record.node, default: []].append((record.time, view.epoch)) }
         let earlierSize: Int? = viewSizes.updateValue(size, forKey: record.node)
         if leaders[record.node].last?.leader != leader || earlierSize != size {
             note(
                 "view",
-                "\(size) members, leader \(name)\(view.isUsable ? "" : ", not writable")",
+                "\(size) members, leader \(name)\(view.takesWrites ? "" : ", not writable")",
                 record
             )
             leaders[record.node].append((max(record.time, 0), leader))
@@ -193,7 +193,7 @@ struct RoomHistory: Sendable {
             samples.append(Sample(time: record.time, metric: "room.view_changes", value: 1))
         }
         func isComplete(_ failover: Failover) -> Bool {
-            view.isUsable && failover.followers.contains(record.node)
+            view.takesWrites && failover.followers.contains(record.node)
                 && !failover.earlierEpochs.contains(view.epoch)
         }
         samples += failovers.filter(isComplete).map { $0.sample(at: record.time) }

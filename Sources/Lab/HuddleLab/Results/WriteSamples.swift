@@ -28,6 +28,9 @@ struct WriteSamples {
     }
 
     /// Follows the schedule, because a write that never returns leaves no record.
+    ///
+    /// A refused write is never acknowledged, so its latency is unfinished. Leaving it out would let a
+    /// bound on the latency pass while a side refuses every write.
     private mutating func addWrites(
         _ outcomes: [Int: Double?],
         of workload: Workload,

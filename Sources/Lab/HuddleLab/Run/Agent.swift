@@ -291,7 +291,7 @@ actor Agent {
                 leader: identities.firstIndex { $0 == view.leader },
                 members: view.members.compactMap(identities.firstIndex),
                 isUsable: view.isUsable,
-                heard: view.suspension?.have
+                isOnWritingSide: view.isPrimary || !plan.requiresMajority
             )
             emit(.view(report))
         }

@@ -82,9 +82,12 @@ struct ViewReport: Codable, Sendable {
     let epoch: String
     let leader: Int?
     let members: [Int]
+    /// Whether the view has formed.
     var isUsable: Bool
-    /// The number of members in reach, if the node is suspended for lack of a majority.
-    let heard: Int?
+    /// Whether the room's policy lets this side of a partition accept the workloads' writes.
+    let isOnWritingSide: Bool
+
+    var takesWrites: Bool { isUsable && isOnWritingSide }
 }
 
 /// What the runner tells an agent.
