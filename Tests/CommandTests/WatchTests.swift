@@ -122,6 +122,28 @@ struct WatchTests {
         for player in players { #expect(kill(pid_t(player), 0) != 0, "mpv \(player) is left") }
     }
 
+    @Test("a viewer without a majority controls the film, and the other follows when it returns")
+    func minority() throws {
+        let place = try Home()
+        defer { place.remove() }
+        let film = try makeFilm(in: place.folder)
+        let ada = try Viewer("ada", film)
+        defer { ada.end() }
+        let ben = try Viewer("ben", film, join: ada.await("invite")["link"]?.text)
+        defer { ben.end() }
+        _ = try ben.await("status") { $0["members"]?.elements?.first?["state"]?.text == "ready" }
+        // Of two members, only the room's creator is a majority alone.
+        ada.process.signal(SIGSTOP)
+        defer { ada.process.signal(SIGCONT) }
+        _ = try ben.await("status") { $0["isLeader"]?.flag == true }
+        for line in ["seek 30", "play"] { ben.process.say(line) }
+        _ = try ben.await("status") {
+            $0["groupPhase"]?.text == "running" && ($0["position"]?.double ?? 0) > 30
+        }
+        ada.process.signal(SIGCONT)
+        _ = try ada.await("status") { ($0["position"]?.double ?? 0) > 30 }
+    }
+
     @Test("lines that come before the film is open count; the end of one that is too long does not")
     func earlyLines() throws {
         let place = try Home()
