@@ -21,7 +21,8 @@ PLAN = {"peer": "bob", "count": 1, "intervalMilliseconds": 1, "size": 64, "lane"
 VALID = {"channel": "c", "text": "t", "subscription": 1, "count": 0, "key": "k", "value": "v", "name": "n",
          "lock": 1, "session": "s", "activity": "org.example.a", "member": "nobody", "file": "f", "number": 1,
          "topic": "values", "call": 1, "target": "1-2", "addresses": ["127.0.0.1:9"], "plan": PLAN,
-         "values": [{"key": "k", "value": "v", "encoding": None}], "data": "dGVh"}
+         "values": [{"key": "k", "value": "v", "encoding": None}], "data": "dGVh", "room": "nowhere",
+         "policy": "majority"}
 EXTRA = {"messages.publish": [{}, {"lane": "fast"}], "message.send": [{}, {"lane": "fast"}],
          "fault.set": [{"conditions": "delay 1ms"}]}
 
