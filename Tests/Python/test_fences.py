@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 
@@ -92,6 +93,17 @@ def test_a_malformed_fence_is_an_error(mesh, monkeypatch):
     monkeypatch.setenv("HUDDLE_FENCE", "nonsense")
     with pytest.raises(huddle.HuddleError, match="HUDDLE_FENCE"):
         ada.values.set("k", "late")
+    assert ada.values.get("k").text == "early"
+
+
+def test_a_write_can_be_under_sixteen_locks(mesh):
+    ada, = mesh.start("ada")
+    with ExitStack() as stack:
+        for number in range(16):
+            stack.enter_context(ada.lock(str(number)))
+        ada.values.set("k", "early")
+        with ada.lock("more"), pytest.raises(huddle.HuddleError, match="16 locks"):
+            ada.values.set("k", "late")
     assert ada.values.get("k").text == "early"
 
 

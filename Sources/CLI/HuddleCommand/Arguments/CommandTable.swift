@@ -443,7 +443,8 @@ let commandTable: [CommandSpecification] = [
                 + "make a write conditional: if the condition fails, nothing changes and the exit "
                 + "status is 1.",
             "A write that succeeds is final, and a read sees all such writes. On a member that is cut off from the room's "
-                + "primary side, both fail after 3 s. There, --local reads this node's copy, and --mergeable writes to this "
+                + "primary side, both fail after 3 s; the exit status is 4 if the write may still take effect. "
+                + "There, --local reads this node's copy, and --mergeable writes to this "
                 + "side: a condition then holds only here, and the merge may replace the value. A write by a command "
                 + "under 'huddle lock' is always final, and fails once that lock has been lost or released.",
             "'watch' says on standard error when this member is cut off, and when it has caught up again. With --json, "
