@@ -112,6 +112,25 @@ def test_every_kind_of_mergeable_write_works_on_a_side_that_is_cut_off(mesh):
     mesh.wait_until(lambda: texts(ada) == expected)
 
 
+def test_only_the_primary_side_changes_the_policy(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    ada.set_policy("available")
+    mesh.wait_until(lambda: bob.status()["room"]["policy"] == "available")
+    cut_off(mesh, bob)
+    bob.values.set("note", "alone")
+    assert pytest.raises(huddle.HuddleError, bob.set_policy, "majority").value.code == "suspended"
+    mesh.heal()
+
+    async def change():
+        async with huddle.aio.connect(bob.path) as node:
+            await node.set_policy("majority")
+
+    asyncio.run(change())
+    cut_off(mesh, bob)
+    assert pytest.raises(huddle.HuddleError, bob.values.set, "note", "again").value.code == "suspended"
+    assert texts(ada) == {"note": "alone"}
+
+
 def test_presence_and_watches_return_after_a_restart_on_a_side_that_is_cut_off(mesh):
     _, bob = mesh.start("ada", "bob")
     with huddle.connect(bob.path, reconnect=True) as node, node.values.watch("note") as watch:

@@ -9,8 +9,9 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
+from .core.model import Policy
 from .errors import HuddleError, Timeout
 from .local_node import LocalNode
 from .node import Peer, Peers
@@ -27,7 +28,6 @@ class Cluster:
             raise HuddleError("notInstalled", "cannot find the huddle program",
                               "install it, or set HUDDLE_PROGRAM to its path")
         self.nodes: list[LocalNode] = []
-        self._policy = "majority"
         #: The faults that nodes get which start later.
         self._conditions = ""
         self._sides: list[list[LocalNode]] = []
@@ -37,18 +37,16 @@ class Cluster:
         # A node ends with the thread that started it, so one thread starts them all.
         self._parent = ThreadPoolExecutor(1)
 
-    def start(self, *names: str, policy: Literal["available", "majority"] | None = None) -> list[LocalNode]:
+    def start(self, *names: str, policy: Policy | None = None) -> list[LocalNode]:
         """Starts a node for each name, and waits until all are in the room; the first sets `policy`."""
-        if not self.nodes:
-            self._policy = policy or "majority"
-        elif policy not in (None, self._policy):
-            raise ValueError(f"the room has the policy {self._policy!r}, which its first node has set")
         cut_off = [node for side in self._sides for node in side]
         for name in names:
             live = [node for node in self.nodes if node.is_running and not node.is_paused]
             inviter = next((node for node in live if node not in cut_off), live[0] if live else None)
             if self.nodes and not inviter:
                 raise HuddleError("notRunning", "no node is left to invite another", "restart one first")
+            if inviter and policy and policy != inviter.status()["room"]["policy"]:
+                raise ValueError(f"the room's policy is not {policy!r}; change it with a node's 'set_policy'")
             node = LocalNode(name, self._folder / str(len(self.nodes)),
                              lambda run: self._parent.submit(run).result(), self._command)
             self.nodes.append(node)

@@ -9,7 +9,8 @@ from .core.client import Client
 from .core.connection import default_path
 from .core.driver import BLOCKING, run
 from .core.exchange import Settings
-from .core.model import Confirmation, Direction, Identified, Lane, Line, Member, Message, Peer, Peers, Receipt
+from .core.model import (Confirmation, Direction, Identified, Lane, Line, Member, Message, Peer, Peers,
+                         Policy, Receipt)
 from .locks import Lock
 from .messages import Subscription
 from .values import Values
@@ -44,6 +45,10 @@ class Node:
     def status(self) -> Line:
         """Returns what `huddle status --json` prints."""
         return self.request("status")
+
+    def set_policy(self, policy: Policy) -> None:
+        """Changes the room's policy for all members; only the primary side can."""
+        run(self._client.set_policy(policy))
 
     def members(self) -> list[Member]:
         """Returns the other members of the room."""

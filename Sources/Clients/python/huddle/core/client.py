@@ -15,7 +15,7 @@ from .encoding import BATCH_LIMIT, MESSAGE_LIMIT, encode, milliseconds, names, r
 from .exchange import Settings, exchange
 from .fences import Fences
 from .link import Link, ThreadLinks
-from .model import Confirmation, Direction, Lane, Line, Member, Message, Peers, Receipt, Sender
+from .model import Confirmation, Direction, Lane, Line, Member, Message, Peers, Policy, Receipt, Sender
 from .outbox import Outbox
 from .presence import Presence
 
@@ -80,6 +80,9 @@ class Client:
 
     async def status(self) -> Line:
         return await self.request("status")
+
+    async def set_policy(self, policy: Policy) -> None:
+        await self.request("room.policy", policy=policy)
 
     async def members(self) -> list[Member]:
         response = await self.request("peers")

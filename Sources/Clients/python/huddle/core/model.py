@@ -11,6 +11,7 @@ from ..errors import HuddleError
 Line = dict[str, Any]
 Lane = Literal["reliable", "fast"]
 Confirmation = Literal["accepted", "delivered", "processed"]
+Policy = Literal["available", "majority"]
 Direction = Literal["out", "in", "both"]
 
 
