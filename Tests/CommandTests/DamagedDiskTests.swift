@@ -156,7 +156,7 @@ struct DamagedDiskTests {
 
     @Test("a leader whose disk hangs steps aside, says why, and returns")
     func hung() throws {
-        let room = try Household(["ada", "bob"])
+        let room = try Household(["ada", "bob", "cy"])
         try room[0].shell(
             """
             cc -shared -fPIC -o stall.so -xc - <<'END'
@@ -171,10 +171,15 @@ struct DamagedDiskTests {
             huddle down; STALL=$PWD/stall LD_PRELOAD=$PWD/stall.so \(Self.up)
             """
         )
-        try expectViewSize(2, of: room[0])
-        try room[1].shell("huddle down; \(Self.up)")
+        try expectViewSize(3, of: room[0])
+        // Ada becomes the leader, whoever it is now.
+        for home in room.homes.dropFirst() {
+            try home.shell("huddle down; \(Self.up)")
+            try expectViewSize(3, of: home)
+        }
+        try room[0].eventually("huddle status | grep 'ada .* leader'")
         try room[1].eventually("huddle values set topic coffee")
-        try expectViewSize(2, of: room[1])
+        try expectViewSize(3, of: room[1])
         try room[0].shell("touch stall")
         try room[1].shell("huddle values set topic tea")
         try room[0].eventually("huddle status | grep 'has not finished a write'")

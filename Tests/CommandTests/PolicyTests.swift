@@ -4,7 +4,8 @@ import HuddleControl
 import TestSupport
 import Testing
 
-@Suite("Choosing and changing the policy", .sideBySide)
+// Copies of one recorded room would find each other.
+@Suite("Choosing and changing the policy", .sideBySide, .serialized)
 struct PolicyTests {
     private static let notices =
         "grep -c \"run 'huddle policy available'\" state/huddle/node.log || true"
@@ -99,7 +100,8 @@ struct PolicyTests {
         if bySocket { try ControlClient(path: ada.socket).ask(.createRoom(name: "den")) }
         #expect(try ada.shell("huddle policy") == "majority\n")
         try ada.shell("huddle down; huddle up --detach --loopback")
-        #expect(try ada.shell("huddle policy; \(Self.notices)") == "majority\n1\n")
+        let shown = try ada.shell("huddle policy; \(Self.notices)")
+        #expect(shown == "majority\n1\n")
         #expect(try ada.shell("huddle policy available") == "available\n")
     }
 

@@ -10,15 +10,25 @@ from stored_rooms import PRODUCTS, copy_of, describe_apart, describe_together, w
 ARCHIVES = sorted((Path(__file__).parent.parent / "Recordings").glob("*/rooms/*.tar.gz"))
 
 
+def upgrade(apart, archive):
+    """Changes what each member showed by itself in version 1 into what it must show now."""
+    for member in apart.values():
+        member["room"][2] = "majority"
+    if archive.startswith("power-cut"):
+        # Version 1 formed no view without a majority, and so hid the last acknowledged write in a member's log.
+        bob, cy = (apart[name]["values"]["room"] for name in ("bob", "cy"))
+        door, = (each for each in bob if each["key"] == "door")
+        bob.remove(door)
+        cy.insert(0, door)
+
+
 @pytest.fixture(params=ARCHIVES, ids=lambda path: f"{path.parts[-3]}-{path.name.split('.')[0]}")
 def room(request, tmp_path):
     shutil.unpack_archive(request.param, tmp_path)
     with copy_of(tmp_path) as members:
         expected = json.loads((tmp_path / "expected.json").read_text())
         if request.param.parts[-3].startswith("1."):
-            # The upgrade from version 1 gives every room the default policy.
-            for member in expected["apart"].values():
-                member["room"][2] = "majority"
+            upgrade(expected["apart"], request.param.name)
         yield members, expected
 
 
