@@ -171,7 +171,10 @@ final class Arbitration {
             let move = MoveID(participant: port.local, number: request)
             if state.isDecided(move) {
                 // The decision may have been in flight at the split, and is then made again.
-                guard !port.context.awaitsPrimary else { return }
+                guard !port.context.awaitsPrimary else {
+                    attempt = nil
+                    return
+                }
                 // A snapshot of the room skipped the event that carried the answer.
                 let record: LogRecord? = state.log.entries.last { $0.draft.answers == move }
                 if let record { answer(move, .success(record)) } else { refuse(move, note: "") }
