@@ -90,7 +90,8 @@ struct StateMachineTests {
                 == false
         )
         try await stage.heal()
-        #expect(try await stage.wait { try await accounts[2].submit(.add(100)) } == 101)
+        // The cut has lost the first command, and a final one is not sent again once its caller has gone.
+        #expect(try await stage.wait { try await accounts[2].submit(.add(100)) } == 100)
     }
 
     @Test("a replica stops when its participant leaves")
