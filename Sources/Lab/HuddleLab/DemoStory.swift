@@ -227,11 +227,13 @@ struct DemoStory {
             for node in side { try node.ask(.setFault(partition: ports)) }
         }
         let cut = SystemClock.now()
+        var primaryNames: [String] = []
         for (side, name) in zip(sides, names) {
             let word = try stage.waitForOneView(of: side, within: .seconds(15))
             guard side.contains(where: { $0.name == word.leader }) else {
                 throw Failure("claim", "\(name) follows a leader it cannot reach")
             }
+            if word.isPrimary { primaryNames = side.map(\.name) }
             try DemoTraffic(stage: stage, nodes: side).greet()
         }
         report.holds(
@@ -240,7 +242,11 @@ struct DemoStory {
         )
         let sellers: [DemoNode] = sides.compactMap(\.last)
         let seller: String = try race(sellers, for: "last seat", loserCode: "suspended")
-        report.holds("both sides try to sell the last seat: only \(seller)'s, the primary, can")
+        guard primaryNames.contains(seller) else {
+            throw Failure("claim", "\(seller) sold the seat on the side that is not primary")
+        }
+        report.holds("both sides try to sell the last seat; \(seller) can, on the primary side")
+        report.holds("the other side is told that it must wait, instead of selling it again")
         for node in nodes { try node.ask(.clearFaults(cutsOnly: true)) }
         let healed = SystemClock.now()
         let word = try stage.waitForOneView(of: nodes, within: .seconds(25), sameState: true)
