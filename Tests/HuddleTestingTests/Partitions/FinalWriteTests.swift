@@ -93,7 +93,8 @@ struct FinalWriteTests {
         if cut.delay == 0 { await room.cutOff(member, waiting: 0) }
         let final = try await room.start(as: member) { _ in try await marked.write(1, as: member) }
         await room.advance(cut.delay)
-        await room.cutOff(member, waiting: 2)
+        // A replica has one batch in flight, and sets it aside after the 3 s that it waits for the primary side.
+        await room.cutOff(member, waiting: kind == .command ? 3 : 2)
         let start = room.simulation.elapsed
         #expect(try await marked.attempt(2, as: member, mergeable: true) == nil)
         #expect(room.simulation.elapsed - start < .milliseconds(500))
