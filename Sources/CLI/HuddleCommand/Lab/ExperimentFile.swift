@@ -27,7 +27,7 @@ enum ExperimentFile {
           ],
 
           // Faults: partition, heal, link, kill, leave, restart, pause and power-cut.
-          timeline: [{ at: "6s", fault: "partition", shape: "isolate:n3", for: "3s", id: "split" }],
+          timeline: [{ at: "6s", fault: "partition", shape: "isolate:n3", for: "2s", id: "split" }],
 
           expect: [
             "rtt.p50 < 100ms during 0s..5s",
