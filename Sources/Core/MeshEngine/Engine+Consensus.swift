@@ -74,7 +74,11 @@ extension Engine {
         messaging.awaitsPrimary = runtime.standing.awaitsPrimary
         if lifecycle.isMember, runtime.standing.chosen != stored { storeRecord() }
 
-        if reportsView, let summary = runtime.summary { events.append(.view(summary)) }
+        // A joiner learns the policy from a view that it is not in yet.
+        guard reportsView, view?.members.contains(where: { $0.process == process }) == true,
+            let summary = runtime.summary
+        else { return }
+        events.append(.view(summary))
     }
 
     /// Reacts to a new view, a new leader, or a new role of this node.
