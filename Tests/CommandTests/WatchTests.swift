@@ -122,7 +122,7 @@ struct WatchTests {
         for player in players { #expect(kill(pid_t(player), 0) != 0, "mpv \(player) is left") }
     }
 
-    @Test("a viewer without a majority controls the film, and the other follows when it returns")
+    @Test("a viewer without a majority controls the film, and rejoins the other when it returns")
     func minority() throws {
         let place = try Home()
         defer { place.remove() }
@@ -141,7 +141,10 @@ struct WatchTests {
             $0["groupPhase"]?.text == "running" && ($0["position"]?.double ?? 0) > 30
         }
         ada.process.signal(SIGCONT)
-        _ = try ada.await("status") { ($0["position"]?.double ?? 0) > 30 }
+        // A merge keeps the timeline of the side that wins it.
+        _ = try ben.await("status") {
+            $0["groupPhase"]?.text == "paused" && ($0["position"]?.double ?? 30) < 1
+        }
     }
 
     @Test("lines that come before the film is open count; the end of one that is too long does not")
