@@ -31,7 +31,7 @@ extension Node {
     /// the room, both grant the same locks; join them with a new invitation instead.
     public func recover(_ kept: KeptRoom) async throws(HuddleError) -> Room {
         await waitForCleanup()
-        guard configuration.makeDatabase != nil else {
+        guard storage.storesState else {
             throw HuddleError(
                 .refused,
                 "this node keeps values in memory only, so it cannot open '\(kept.path)'",

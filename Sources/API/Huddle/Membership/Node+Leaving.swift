@@ -101,7 +101,7 @@ extension Node {
         // A node without a database has not read the one of an earlier run, or passed it on.
         let isSoleCopy: Bool =
             storage.hasDatabase(of: room)
-            && (configuration.makeDatabase == nil
+            && (!storage.storesState
                 || !isDispensable && StoredRoom.holdsSoleCopy(in: view, isConfirmed: isConfirmed))
         if isSoleCopy {
             storage.forgetSecrets(of: stored, name: name)

@@ -25,6 +25,8 @@ final class RoomStorage {
     private var saved: MeshStore.RoomRecord?
     /// Why the record or the state could not be written last time.
     var failure: String? { health.failure }
+    /// Whether the node keeps a room's state in a database, rather than in memory only.
+    var storesState: Bool { database != nil }
     /// Whether the disk does not finish an operation.
     var isHung: Bool { health.hang != nil }
     /// The damage that was found, apart from ``damagedPath``.
