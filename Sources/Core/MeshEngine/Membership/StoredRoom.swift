@@ -39,9 +39,11 @@ package struct StoredRoom: Sendable {
 
     /// Returns whether a node that leaves for good may hold the only copy of an acknowledged write.
     ///
-    /// Only a durable member of its view is sure to have received it.
+    /// Only a durable member of its view is sure to have received it. A side that waits for the primary one
+    /// cannot take over the node's vote either.
     package static func holdsSoleCopy(in view: ViewSummary?, isConfirmed: Bool) -> Bool {
-        !isConfirmed || view?.isUsable != true || view?.members.count(where: \.isDurable) == 1
+        guard isConfirmed, let view, view.isUsable, view.suspension == nil else { return true }
+        return view.members.count(where: \.isDurable) == 1
     }
 
     /// Returns whether the roster lacks the node's key, as in a copied home whose key was replaced.
