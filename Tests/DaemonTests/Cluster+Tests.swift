@@ -9,7 +9,7 @@ extension Cluster {
     /// Runs `body` with the daemons of one room, on a perfect network.
     static func room(
         of count: Int,
-        policy: PartitionPolicy = .available,
+        policy: PartitionPolicy? = nil,
         _ body: @escaping @Sendable (Cluster) async throws -> Void
     ) async throws {
         try await with(seed: 1, nodes: count) { cluster in

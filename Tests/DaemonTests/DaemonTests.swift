@@ -38,7 +38,7 @@ struct DaemonTests {
 
     @Test("a member that has left a majority room while cut off can join it again")
     func returnWithKeptDatabase() async throws {
-        try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             cluster.isolate(2)
             try await cluster.run(for: .seconds(5))
             let program = try cluster.program(on: 2)
@@ -53,7 +53,7 @@ struct DaemonTests {
 
     @Test("a member whose departure nobody confirms keeps its vote", arguments: [0, 1])
     func unconfirmedDeparture(leaver: Int) async throws {
-        try await Cluster.room(of: 2, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.room(of: 2) { cluster in
             let (program, other) = try (
                 cluster.program(on: leaver), cluster.program(on: 1 - leaver)
             )
@@ -70,7 +70,7 @@ struct DaemonTests {
 
     @Test("a member that joins a suspended room with its kept database is in it after a restart")
     func returnToSuspendedRoom() async throws {
-        try await Cluster.room(of: 4, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.room(of: 4) { cluster in
             for index in 0...1 { await cluster.machines[index].stop(.kill) }
             try await cluster.run(for: .seconds(5))
             let program = try cluster.program(on: 3)
@@ -110,7 +110,7 @@ struct DaemonTests {
 
     @Test("a recipient's progress survives a merge that replaces the file session")
     func progressAfterMerge() async throws {
-        try await Cluster.room(of: 3, policy: .available) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             await cluster.machines[2].stop(.kill)
             try await cluster.run(for: .seconds(2))
             cluster.isolate(0)

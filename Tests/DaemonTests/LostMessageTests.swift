@@ -10,7 +10,7 @@ import Testing
 struct LostMessageTests {
     @Test("both ends learn of a partition beyond the grace period", arguments: [0, 1])
     func longPartition(isolated: Int) async throws {
-        try await Cluster.room(of: 3, policy: .available) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 1))
             var (seen, undelivered): ([String], [String]) = ([], [])
             subscriber.onEvent = { kind, _ in seen.append(kind) }
@@ -40,7 +40,7 @@ struct LostMessageTests {
         "a member that has rejoined behind a partition hears of a message that was addressed to it"
     )
     func formerMember() async throws {
-        try await Cluster.room(of: 3, policy: .available) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 2))
             var events: [String] = []
             subscriber.onEvent = { kind, _ in events.append(kind) }
@@ -67,7 +67,7 @@ struct LostMessageTests {
 
     @Test("a publisher that a majority room has dropped still tells of the loss")
     func droppedPublisher() async throws {
-        try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 2), cluster.program(on: 1))
             var events: [String] = []
             subscriber.onEvent = { kind, _ in events.append(kind) }
@@ -88,7 +88,7 @@ struct LostMessageTests {
 
     @Test("the backlog of a dropped publisher does not follow what it sends after its return")
     func backlogOfDroppedPublisher() async throws {
-        try await Cluster.room(of: 3, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 2), cluster.program(on: 1))
             var numbers: [UInt8] = []
             subscriber.onMessage = { numbers.append($0.payload[0]) }
@@ -136,22 +136,29 @@ struct LostMessageTests {
 
     @Test("a gap precedes the first message of a publisher that was dropped")
     func firstMessageWhileDropped() async throws {
-        try await Cluster.room(of: 3, policy: .majority) { cluster in
+        try await Cluster.room(of: 3) { cluster in
             let (publisher, subscriber) = try (cluster.program(on: 2), cluster.program(on: 1))
             var seen: [String] = []
             subscriber.onEvent = { kind, _ in seen.append(kind) }
             subscriber.onMessage = { seen.append(String(decoding: $0.payload, as: UTF8.self)) }
             try await cluster.ask(subscriber, "messages.subscribe", ["channel": "c"])
             cluster.isolate(2)
-            for text in ["lost", "late"] {
-                try await cluster.ask(
-                    publisher,
-                    "messages.publish",
-                    ["channel": "c", "text": .string(text), "confirm": "accepted"]
-                )
-                try await cluster.run(for: .seconds(text == "lost" ? 36 : 1))
-            }
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": "lost", "confirm": "accepted"]
+            )
+            try await cluster.run(for: .seconds(36))
             cluster.isolate(nil)
+            // Its own side has dropped the subscriber too, so this is the first moment to address it.
+            try await cluster.run(for: .seconds(10)) {
+                await cluster.machines[2].isReunited(with: cluster.machines)
+            }
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": "late", "confirm": "accepted"]
+            )
             await cluster.machines[2].stop(.shutdown)
             try await cluster.run(for: .seconds(15))
             #expect(seen.prefix(2) == ["gap", "late"])

@@ -12,7 +12,7 @@ extension Cluster {
         of count: Int,
         servers: Int = 0,
         containers: Int = 0,
-        policy: PartitionPolicy = .available,
+        policy: PartitionPolicy? = nil,
         _ body: @escaping @Sendable (Cluster) async throws -> Void
     ) async throws {
         try await with(seed: 1, nodes: count) { cluster in
@@ -144,8 +144,7 @@ struct OfficeTests {
 
     @Test("no write is refused while laptops vanish in quick succession", arguments: [1, 3])
     func departingLaptops(servers: Int) async throws {
-        let policy = PartitionPolicy.majority(survivor: nil)
-        try await Cluster.office(of: servers + 4, servers: servers, policy: policy) { cluster in
+        try await Cluster.office(of: servers + 4, servers: servers) { cluster in
             let writers = try [0, servers].map(cluster.program(on:))
             var outcomes: [Bool] = []
             for step in 0..<20 {
@@ -169,7 +168,7 @@ struct OfficeTests {
         arguments: ["room", "news"]
     )
     func subscriptionWithoutQuorum(session: String) async throws {
-        try await Cluster.office(of: 3, servers: 1, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.office(of: 3, servers: 1) { cluster in
             let publisher = try cluster.program(on: 1)
             let subscriber = try cluster.program(on: 2)
             var seen: [String] = []
@@ -184,28 +183,29 @@ struct OfficeTests {
             }
             cluster.machines[2].pause(for: .seconds(40))
             try await cluster.run(for: .seconds(35))
-            // The server lasts until the laptop has heard that it was dropped, but not for its new join.
+            // The server stops before the laptop has merged with it.
             cluster.simulation.network.set(delay: .milliseconds(110))
             try await cluster.run(for: .seconds(5))
             let own = try #require(await cluster.machines[2].node?.room?.shared)
-            #expect(try await cluster.run(for: .seconds(10)) { !own.isJoined })
             try await cluster.stop(0)
             try await cluster.run(for: .seconds(20))
-            #expect(!own.isJoined)
-            try await cluster.start(0)
-            try await cluster.ask(
-                publisher,
-                "messages.publish",
-                ["channel": "c", "session": .string(session), "text": "back"]
-            )
-            try await cluster.run(for: .seconds(1))
-            #expect(seen == ["gap", "back"])
+            #expect(own.isJoined)
+            for text in ["down", "back"] {
+                if text == "back" { try await cluster.start(0) }
+                try await cluster.ask(
+                    publisher,
+                    "messages.publish",
+                    ["channel": "c", "session": .string(session), "text": .string(text)]
+                )
+                try await cluster.run(for: .seconds(1))
+            }
+            #expect(seen == ["gap", "down", "back"])
         }
     }
 
     @Test("after a power cut, a local read has the last value", arguments: 0...2)
     func powerCut(first: Int) async throws {
-        try await Cluster.office(of: 3, policy: .majority(survivor: nil)) { cluster in
+        try await Cluster.office(of: 3) { cluster in
             for value: JSON in ["old", "new"] {
                 try await cluster.ask(
                     cluster.program(on: 0),

@@ -7,8 +7,8 @@ import MeshWire
 /// The daemons have no sockets, and their files are in a temporary folder. For a minute, links lose
 /// packets, and members are partitioned, paused, killed or stopped for up to 42 s. They leave or are
 /// removed and join again, lose power together, or never return; if that costs the room its primary
-/// side, a person adopts one. In one seed in four, a member is up to 2.4 s away. One room in five has the
-/// `majority` policy, unless a policy is given. Two rooms in five have servers, whose roles change at
+/// side, a person adopts one. In one seed in four, a member is up to 2.4 s away. Three rooms in ten have the
+/// `available` policy, unless a policy is given. Two rooms in five have servers, whose roles change at
 /// restarts. The ledger checks these rules:
 ///
 /// - Order: the messages, chat lines, writes and fault rules of one connection take effect in their
@@ -73,7 +73,7 @@ package struct DaemonRun: Sendable {
         for machine in machines where cluster.faults.changesRoles {
             machine.isServer = ledger.happens(0.5)
         }
-        let drawn: PartitionPolicy = ledger.happens(0.2) ? .majority(survivor: nil) : .available
+        let drawn: PartitionPolicy? = ledger.happens(0.3) ? .available : nil
         try await cluster.formRoom(policy: policy ?? drawn)
         let hasDistantMember: Bool = ledger.happens(0.25)
         if hasDistantMember, let last = machines.last { cluster.faults.makeDistant(last) }

@@ -32,7 +32,7 @@ struct Office {
 
 /// Runs a week of an office's daemons in virtual time, as ``OfficeWeek`` plans it from a seed.
 ///
-/// ``OfficeWorkload`` makes the operator's checks. Half of the rooms have the `majority` policy, unless
+/// ``OfficeWorkload`` makes the operator's checks. Half of the rooms have the `available` policy, unless
 /// a policy is given.
 package struct OfficeRun: Sendable {
     private let seed: UInt64
@@ -56,7 +56,7 @@ package struct OfficeRun: Sendable {
     private func open(_ office: Office, in cluster: Cluster) async throws {
         let ledger: Ledger = cluster.ledger
         cluster.faults.impairLinks(delay: 0.0002...0.005, losses: [0, 0, 0.02])
-        let drawn: PartitionPolicy = ledger.happens(0.5) ? .majority(survivor: nil) : .available
+        let drawn: PartitionPolicy? = ledger.happens(0.5) ? nil : .available
         try await cluster.formRoom(policy: policy ?? drawn)
         try await cluster.run(for: OfficeWorkload.settlingTime)
     }

@@ -52,7 +52,7 @@ final class OfficeWorkload: Workload {
         {
             subscribers[machine.index] = program
             program.ask("messages.subscribe", ["channel": "news"]) { [unowned program] answer in
-                // A majority room refuses this while it has no quorum.
+                // A node refuses this while it has no view.
                 if (try? answer.get()) == .none { program.close() }
             }
         }
