@@ -71,7 +71,9 @@ final class AimedFaults {
         )
         // An acknowledgment that has just arrived is the one that a fault is most likely to undo.
         for machine in running { await machine.readOutput() }
-        let duration: Duration = ledger.seconds(ledger.happens(0.3) ? 0.2...1.5 : 2...8)
+        // A long absence outlasts the 30 s for which sessions keep a participant.
+        let longer: ClosedRange<Double> = ledger.happens(0.08) ? 32...36 : 2...8
+        let duration: Duration = ledger.seconds(ledger.happens(0.3) ? 0.2...1.5 : longer)
         let target: Machine = ledger.pick([writer, leader ?? writer] + running.prefix(1)) ?? writer
         switch ledger.number(in: 0...9) {
         case 0:

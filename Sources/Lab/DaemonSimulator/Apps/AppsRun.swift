@@ -7,6 +7,7 @@ import MeshWire
 /// They are a booking, a counter with a condition, a counter under a lock, and a job queue. In two seeds
 /// of five the machines first take turns, and then ``AimedFaults`` hit them. ``ValueHistory`` checks
 /// that each answer was final. Afterwards the room must be primary, take writes, and list no conflict.
+/// In every third seed, another program writes mergeable ``Notes`` beside them.
 package struct AppsRun: Sendable {
     package static let nodeCounts: ClosedRange<Int> = 2...5
 
@@ -50,6 +51,7 @@ package struct AppsRun: Sendable {
             lockedCounter, JobQueue(values, ledger: ledger),
         ]
         cluster.workloads = [values] + applications.map { $0 as any Workload }
+        if seed % 3 == 0 { cluster.workloads.append(Notes(cluster.machines, ledger: ledger)) }
         try await work(in: cluster, for: ledger.seconds(0...2))
         if ledger.happens(0.4) { try await takeTurns(in: cluster) }
         try await inject(

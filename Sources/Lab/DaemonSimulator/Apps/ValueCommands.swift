@@ -53,7 +53,8 @@ final class ValueCommands: Workload {
             guard case .success(let list)? = answer else { return then(nil) }
             var values: [String: UInt64] = [:]
             for entry in list["values"]?.elements ?? [] {
-                values[entry["key"]?.text ?? ""] = Self.value(of: entry)
+                let key: String = entry["key"]?.text ?? ""
+                if !key.hasPrefix(Notes.prefix) { values[key] = Self.value(of: entry) }
             }
             history.finishRead(prefix: prefix, begunAt: start, values: values)
             reportViolation()
