@@ -14,7 +14,7 @@ package struct Scenario: Sendable {
     /// What all chance is drawn from.
     package internal(set) var seed: UInt64 = 1
     /// The rule that the room follows.
-    var policy = PartitionPolicy.available
+    var policy: PartitionPolicy = .majority
     /// Whether it takes so long that only a long run tells it.
     package internal(set) var isLong = false
     /// What stands under a node.

@@ -132,8 +132,14 @@ final class RoomRuntime {
     /// Follows the policy and the view, and returns whether that has changed what callers can expect.
     func updateStanding(now: Instant) -> Bool {
         let before: PolicyTracker = standing
-        standing.update(consensus, now: now)
+        standing.update(consensus, stored: consensus.machine.policy, now: now)
         return standing.chosen != before.chosen || standing.awaitsPrimary != before.awaitsPrimary
+    }
+
+    /// The command that tells a room without a policy of the one that this node has stored.
+    private var policyCorrections: [Correction] {
+        guard observer.seen.policy == nil, let chosen = standing.chosen else { return [] }
+        return [Correction(.setPolicy(chosen, isChange: false))]
     }
 
     /// As leader, makes a view primary whose missing votes ended with processes that had no disk.
@@ -340,8 +346,7 @@ final class RoomRuntime {
         let review: LockClient.Review = leases.review(
             observer.seen,
             status,
-            adding: standing.corrections(for: observer.seen) + hostRefusals
-                + upkeep.expiries(in: observer.seen),
+            adding: policyCorrections + hostRefusals + upkeep.expiries(in: observer.seen),
             now: now
         )
         for correction in review.corrections {

@@ -23,8 +23,7 @@ struct ConsensusEndpoint: ~Copyable {
     /// The time of the latest input.
     private var clock: Instant = .zero
     private var wantsToJoin = false
-    /// Whether all commands and reads require the primary side; a survivor timeout needs an engine.
-    private let isFinal: Bool
+    private var standing: PolicyTracker
     private var nextHello: Instant
     /// How long a process that looks for a room waits before it asks again.
     private var search = ConsensusEndpoint.firstSearch
@@ -61,7 +60,7 @@ struct ConsensusEndpoint: ~Copyable {
         isServer: Bool
     ) {
         self.disk = disk
-        isFinal = policy == .majority
+        standing = PolicyTracker(chosen: policy)
         readsStale = planted == .staleReads
         let isSound = planted == .divergentState && node > 0
         var generator = SeededGenerator(seed: seed).stream(
@@ -91,6 +90,8 @@ struct ConsensusEndpoint: ~Copyable {
     private static func nodeID(_ node: UInt16) -> NodeID { NodeID(words: (0, 0, 0, UInt64(node))) }
 
     mutating func handle(_ command: ConsensusProcess.Command, now: Instant) {
+        standing.update(consensus, stored: nil, now: now)
+        let isFinal: Bool = standing.writesAreFinal
         switch command {
         case .create: consensus.create(now: now)
         case .together(let commands):
@@ -307,6 +308,7 @@ struct ConsensusEndpoint: ~Copyable {
             )
         }
         guard !output.messages.isEmpty || !output.events.isEmpty else { return }
+        if !output.events.isEmpty { standing.update(consensus, stored: nil, now: now) }
         for message in output.messages {
             if let epoch = Acknowledgments.epoch(of: message.bytes), epoch < consensus.promised {
                 misacknowledged = epoch

@@ -25,7 +25,7 @@ package struct RunScript: Hashable, Sendable {
     /// What is simulated.
     package var layer: SimulatedLayer
     /// The rule that the room follows.
-    package var policy = PartitionPolicy.available
+    package var policy: PartitionPolicy = .majority
     /// The nodes that have disks.
     package var disks: [Int] = []
     /// The nodes that start as servers.
