@@ -588,7 +588,10 @@ struct Coordinator: Sendable {
         if joiner.recovery != nil, process.tag == promised.proposer, beacon.epoch >= promised {
             election.endWait(now: context.now)
         }
-
+        // A view may have listed a learner that never installed it, and its leader may be the only contact.
+        if context.role == .joining, joiner.hasContacts, !joiner.knows(process) {
+            joiner.add(process, now: context.now)
+        }
         guard let view = context.view, context.log.isMember else { return }
         if view.rank(of: process.tag) != nil {
             let isDropped: Bool = process == view.leader && beacon.epoch > max(view.epoch, promised)

@@ -14,6 +14,11 @@ struct RequestTracker: Sendable {
         /// The leader's answer, which waits until this process has applied the command.
         var answer: Completion?
 
+        /// Returns `false` for a final command outside a primary view; later commands pass it.
+        func isSendable(_ context: Context) -> Bool {
+            !command.requiresPrimary || context.view?.primary == true
+        }
+
         /// `limit` is the current cap, which falls when a slow link recovers.
         func retryAt(within limit: Duration) -> Instant { sentAt + min(interval, limit) }
     }
@@ -48,7 +53,7 @@ struct RequestTracker: Sendable {
 
     /// Returns the lowest sequence number that later commands have to wait for.
     func floor(_ context: Context) -> UInt64 {
-        window(context).first.map { writes[$0].command.sequence } ?? lastSequence &+ 1
+        writes.first { $0.isSendable(context) }?.command.sequence ?? lastSequence &+ 1
     }
 
     // MARK: New requests
@@ -225,13 +230,9 @@ struct RequestTracker: Sendable {
         }
     }
 
-    /// Returns the indices of the commands to send; outside a primary view, the final ones are passed over.
+    /// Returns the indices of the commands to send.
     private func window(_ context: Context) -> [Int] {
-        guard context.view?.primary != true else {
-            return Array(writes.indices.prefix(Self.window))
-        }
-        let ready: [Int] = writes.indices.filter { !writes[$0].command.requiresPrimary }
-        return Array(ready.prefix(Self.window))
+        Array(writes.indices.lazy.filter { writes[$0].isSendable(context) }.prefix(Self.window))
     }
 
     /// Returns the indices of the reads that this view's leader has yet to confirm.
@@ -390,9 +391,10 @@ struct RequestTracker: Sendable {
         let write: Write = writes.remove(at: index)
         // The leader holds a command back until a retry tells it that the numbers before it are unused.
         let isFailure: Bool = if case .failure = result { true } else { false }
-        if index == 0, let next = writes.first?.command, isFailure || next.sequence > sequence &+ 1
+        if let next = writes.firstIndex(where: { $0.isSendable(context) }), next >= index,
+            isFailure || writes[next].command.sequence > sequence &+ 1
         {
-            writes[0].sentAt = context.now - Timeout.overdue
+            writes[next].sentAt = context.now - Timeout.overdue
         }
         // A view without disks may have inherited the command and committed it.
         let isStored: Bool =
