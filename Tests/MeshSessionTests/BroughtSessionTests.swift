@@ -35,8 +35,10 @@ import Testing
         let blueprint = SessionBlueprint(activity: .chess, slot: "other")
         split.loser.apply(.startSession(blueprint), session: Bench.other, by: Bench.c)
         split.loser.apply(.join(nonce: 0), session: Bench.other, by: Bench.c)
-        let without = split.loser.room
         split.loser.apply(.put(key: "k", value: [1]), session: Bench.other, by: Bench.c)
+        var other = split.loser
+        other.apply(.delete(key: "k", expected: .anything), session: Bench.other, by: Bench.c)
+        let without = other.room
         // The key was written in view 1, and reaches the room in view 9.
         var room = RoomState(digest: Bench.digest)
         try room.restore(from: try split.merge().room.snapshot().raw)

@@ -171,6 +171,13 @@ import Testing
         ),
         row(.releaseLock(number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
         row(
+            .setPolicy(.available, isChange: true),
+            noSession: .accepted,
+            .accepted,
+            .accepted,
+            .accepted
+        ),
+        row(
             .expireLocks(absentSince: .zero),
             noSession: .refused(.notLeader),
             .refused(.notLeader),

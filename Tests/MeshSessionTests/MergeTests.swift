@@ -11,6 +11,8 @@ import Testing
         var winner: Bench
         var loser: Bench
         var knowsBase = true
+        var hasRivalPrimary = false
+        var abandoned: [Command] = []
         /// The winner's entries are all in epoch 1.
         var losingEpoch = Epoch(counter: 2, proposer: Bench.c.tag)
 
@@ -51,7 +53,9 @@ import Testing
                         .init(position: .zero, command: $0, result: nil)
                     },
                     epoch: losingEpoch,
-                    winners: winner.room.members.filter(\.isPresent).map(\.process)
+                    winners: winner.room.members.filter(\.isPresent).map(\.process),
+                    hasRivalPrimary: hasRivalPrimary,
+                    abandoned: abandoned
                 )
             )
             // A replica that came by a snapshot takes the plan over alike.

@@ -56,7 +56,7 @@ extension RoomState {
             if rules.number < 2, next.number >= 2 { widenStandingSession(at: index) }
             // Any earlier write may be one that another side lacks.
             if next.tracksWrites, !rules.tracksWrites, let position {
-                sessions[index].writes.record(isFinal: false, at: position)
+                sessions[index].writes.record(isFinal: false, mayDelete: true, at: position)
             }
             events.append(.sessionChanged(sessions[index].id))
         }

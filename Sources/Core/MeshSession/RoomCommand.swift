@@ -116,6 +116,15 @@ extension RoomCommand {
         }
     }
 
+    /// Whether it can remove a lasting value.
+    var mayDelete: Bool {
+        switch self {
+        case .delete, .importValues: true
+        case .edit(let edits): edits.contains { $0.value == nil }
+        default: false
+        }
+    }
+
     /// Whether its answer promises something, so that the room's policy decides whether it is final.
     package var isPromise: Bool {
         if case .putEphemeral(_, let expected, _) = self {

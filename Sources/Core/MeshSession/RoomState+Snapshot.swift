@@ -18,7 +18,7 @@
 //   extended:                  bit 7 of lifetime adds declinesHosting u8 to each participant,
 //                              and hasMachine u8 before the log (see OrderedLog)
 //   written:                   bit 6 of lifetime adds isFinal u8 to each value, and at the end
-//                              hasFinalWrites u8 · lastMergeable position
+//                              hasFinalWrites u8 · lastMergeable position · lastDeletion position
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
 //   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
 //                          lost: side …          side: present u8 (· content) · author 16 · version

@@ -128,7 +128,11 @@ package struct RoomState: Sendable {
             guard record.fences.allSatisfy(locks.upholds) else { return .refused(.fenced) }
             let result: CommandResult = try perform(command, from: record, at: position)
             if command.isLasting, rules.tracksWrites, let index = sessionIndex(record.session) {
-                sessions[index].writes.record(isFinal: record.requiresPrimary, at: position)
+                sessions[index].writes.record(
+                    isFinal: record.requiresPrimary,
+                    mayDelete: command.mayDelete,
+                    at: position
+                )
             }
             return result
         } catch {

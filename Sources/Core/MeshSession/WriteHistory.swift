@@ -6,14 +6,19 @@ struct WriteHistory: Hashable, Sendable {
     private(set) var hasFinalWrites: Bool = false
     /// The last entry that made a change which a merge must take over, or zero.
     private(set) var lastMergeable: Position = .zero
+    /// The last of those entries that may have deleted a value, or zero.
+    private(set) var lastDeletion: Position = .zero
 
-    mutating func record(isFinal: Bool, at position: Position) {
-        if isFinal { hasFinalWrites = true } else { lastMergeable = position }
+    mutating func record(isFinal: Bool, mayDelete: Bool, at position: Position) {
+        guard !isFinal else { return hasFinalWrites = true }
+        lastMergeable = position
+        if mayDelete { lastDeletion = position }
     }
 
     func encode(into writer: inout ByteWriter) {
         writer.write(flag: hasFinalWrites)
         writer.write(lastMergeable)
+        writer.write(lastDeletion)
     }
 }
 
@@ -22,6 +27,7 @@ extension WriteHistory {
     init(reading reader: inout ByteReader) throws(WireError) {
         hasFinalWrites = try reader.readFlag()
         lastMergeable = try reader.readPosition()
+        lastDeletion = try reader.readPosition()
         guard self != WriteHistory() else { throw .invalid(at: reader.offset) }
     }
 }

@@ -22,9 +22,12 @@ struct FinalWrites: Sendable {
 
     /// Returns whether a session of the loser's may have values or log entries for the winner.
     func hasUnmergedWrites(_ session: RoomSession) -> Bool {
-        guard areSettled else { return true }
-        let last: Position = session.writes.lastMergeable
-        return last != .zero && history.contains(last, on: .winner) != true
+        isUnmerged(session.writes.lastMergeable)
+    }
+
+    /// Returns whether a key that a session of the loser's lacks may be a deletion for the winner.
+    func hasUnmergedDeletions(_ session: RoomSession) -> Bool {
+        isUnmerged(session.writes.lastDeletion)
     }
 
     /// Returns whether only the primary side can end a session.
@@ -33,6 +36,10 @@ struct FinalWrites: Sendable {
     /// Returns whether the loser's value, or its lack of one, comes from a final write.
     func isFinal(_ value: StoredValue?, in slot: ValueSlot) -> Bool {
         areSettled && (value?.isFinal ?? deleted.contains(slot))
+    }
+
+    private func isUnmerged(_ last: Position) -> Bool {
+        !areSettled || last != .zero && history.contains(last, on: .winner) != true
     }
 
     private static func deletions(of record: Command) -> [ValueSlot] {

@@ -67,8 +67,12 @@ extension RoomState {
         let written: [SessionID] =
             started.filter { $0.writes != WriteHistory() }.map(\.id) + replaced.map(\.session)
             + patch.sessions.filter { !$0.values.isEmpty }.map(\.id) + patch.replays.map(\.session)
+        let shrunk: [SessionID] =
+            replaced.map(\.session)
+            + patch.sessions.filter { $0.values.contains { $0.content == nil } }.map(\.id)
         for index in written.compactMap({ sessionIndex($0) }) where rules.tracksWrites {
-            sessions[index].writes.record(isFinal: false, at: position)
+            let mayDelete: Bool = shrunk.contains(sessions[index].id)
+            sessions[index].writes.record(isFinal: false, mayDelete: mayDelete, at: position)
         }
         // Only after the joins: a session ends with its last participant, and its values with it.
         for member in members

@@ -199,6 +199,7 @@ struct ValueMerge: Sendable {
         case .keepWinners: theirs == nil && deleted.contains(slot) ? .conflict : .keep(nil)
         case .takeLosers: .take(undoesDeletion: ours == nil && repeated.mayHaveWritten(slot))
         case .undecided where ours == nil: .take(undoesDeletion: true)
+        case .undecided where !finals.hasUnmergedDeletions(pair.theirs): .keep(nil)
         case .undecided, .conflict: .conflict
         }
     }
