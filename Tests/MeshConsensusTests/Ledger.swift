@@ -50,6 +50,10 @@ struct Ledger: StateMachine {
         }
         var writer = ByteWriter()
         for line in theirs.lines where !seen.contains(line) {
+            let isAbandoned = branch.abandoned.contains {
+                $0.origin == line.origin && $0.sequence == line.sequence
+            }
+            if isAbandoned { continue }
             writer.write(line.origin.nodeID)
             writer.write(line.origin.incarnation)
             writer.write(line.sequence)

@@ -13,7 +13,7 @@ import Testing
         .init("never event leadChangd", "did you mean `leadChanged`?", isEngine: true),
         .init("never event linkShaky", "engine layer's events", isEngine: true),
         .init("never answer frist refused", "did you mean `first`?"),
-        .init("never answer first refused notPrimry", "did you mean `notPrimary`?"),
+        .init("never answer first refused suspnded", "did you mean `suspended`?"),
         .init("never answer first refused notLead", "one of the reasons"),
         .init("never answer first refused suspended(1,x)", "such as suspended(1,2)"),
         .init("never answer first ok 2A:3", "a position"),
