@@ -15,7 +15,7 @@ def upgrade(apart, archive):
     for member in apart.values():
         member["room"][2] = "majority"
     if archive.startswith("power-cut"):
-        # Version 1 formed no view without a majority, and so hid the last acknowledged write in a member's log.
+        # Version 1 formed no view without a majority, and so hid the last acknowledged write.
         bob, cy = (apart[name]["values"]["room"] for name in ("bob", "cy"))
         door, = (each for each in bob if each["key"] == "door")
         bob.remove(door)

@@ -154,7 +154,7 @@ def retry(action: Callable[[], object]) -> float:
 
 @contextmanager
 def room(count: int, *options: str, program: str = HUDDLE, joined: int | None = None) -> Iterator[list[Node]]:
-    """Starts nodes, of which the first `joined`, by default all, share a room that is created with `options`."""
+    """Starts nodes, of which the first `joined`, by default all, share a room made with `options`."""
     with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
         nodes = [Node(Path(folder, f"n{index}"), program) for index in range(count)]
         try:
