@@ -320,7 +320,7 @@ struct WireFormatTests {
         (
             "probe",
             .probe(
-                Message.Probe(nonce: 5, target: process(2).tag, hasQuorum: false)
+                Message.Probe(nonce: 5, target: process(2).tag)
             )
         ),
         (

@@ -57,7 +57,9 @@ extension BranchSummary: WireValue {
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (epoch, head, headHash) = try (reader.take(), reader.take(), reader.take())
-        (commit, primary, committedPrimary) = try (reader.take(), reader.take(), reader.take())
+        commit = try reader.take()
+        primary = try reader.take()
+        committedPrimary = try reader.take()
         members = try Member.readList(&reader)
         lineage = try reader.take(atMost: ConsensusLimits.offeredLineage)
     }

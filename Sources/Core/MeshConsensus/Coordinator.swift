@@ -78,7 +78,6 @@ struct Coordinator: Sendable {
         context.log.start(genesis: genesis, policy: policy, isResumed: !isFounding)
         if promised > context.log.promised { context.log.promise(promised) }
         election.observe(promised)
-
         let first: Proposal = Proposal(.change, members: [context.newMember])
         perform(election.propose(first, &context))
     }
@@ -480,7 +479,7 @@ struct Coordinator: Sendable {
             election.extendWait(now: now)
         case .probe(let probe) where probe.target == context.me.tag:
             merges.receiveKeepAlive(probe.nonce, from: process, now: now)
-            monitor.receive(inbound, hasQuorum: pipeline.leader?.hasQuorum, &context)
+            monitor.receive(inbound, &context)
         default: Beacons.answer(process, &context)
         }
     }
@@ -496,7 +495,7 @@ struct Coordinator: Sendable {
             else { return }
             return propose(Proposal(handoverOf: view, by: process))
         case .probe, .probeRequest:
-            return monitor.receive(inbound, hasQuorum: pipeline.leader?.hasQuorum, &context)
+            return monitor.receive(inbound, &context)
         case .probeAnswer(let answer):
             if answer.target == process.tag { pipeline.recordResponse(of: process, &context) }
             guard monitor.receive(answer: answer, inbound, &context) else { return }

@@ -15,7 +15,9 @@ extension Unconfirmed: WireValue {
     func encode(into writer: inout ByteWriter) { writer.put(position, tag, command) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (position, tag, command) = try (reader.take(), reader.take(), reader.take())
+        position = try reader.take()
+        tag = try reader.take()
+        command = try reader.take()
         guard command.requiresPrimary else { throw .invalid(at: reader.offset) }
     }
 }

@@ -197,10 +197,11 @@ extension Message.Reply: WireValue {
 }
 
 extension Message.Probe: WireValue {
-    func encode(into writer: inout ByteWriter) { writer.put(nonce, target, hasQuorum) }
+    func encode(into writer: inout ByteWriter) { writer.put(nonce, target) }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (nonce, target, hasQuorum) = try (reader.take(), reader.take(), reader.take())
+        nonce = try reader.take()
+        target = try reader.take()
     }
 }
 
@@ -246,7 +247,8 @@ extension Message.Promise: WireValue {
 
     init(reading reader: inout ByteReader) throws(WireError) {
         (lastView, head, headHash) = try (reader.take(), reader.take(), reader.take())
-        (ability, primary) = try (reader.take(), reader.take())
+        ability = try reader.take()
+        primary = try reader.take()
         required = try reader.take(atMost: ConsensusLimits.requiredConfigurations)
     }
 }
@@ -283,7 +285,9 @@ extension Message.Manifest: WireValue {
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (genesis, genesisPolicy, position) = try (reader.take(), reader.take(), reader.take())
+        genesis = try reader.take()
+        genesisPolicy = try reader.take()
+        position = try reader.take()
         (hash, byteCount) = try (reader.take(), reader.take())
         (chunkBytes, digest) = try (reader.take(), reader.take())
     }

@@ -130,8 +130,6 @@ extension Message {
     struct Probe: Hashable, Sendable {
         var nonce: UInt64
         var target: UInt64
-        /// Whether the sender's leader has a quorum, as far as it knows.
-        var hasQuorum: Bool
     }
 
     /// Whether the sender would promise.

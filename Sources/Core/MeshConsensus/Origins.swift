@@ -146,7 +146,8 @@ extension Origins.Outcome: WireValue {
     }
 
     init(reading reader: inout ByteReader) throws(WireError) {
-        (sequence, position) = try (reader.take(), reader.take())
+        sequence = try reader.take()
+        position = try reader.take()
         // Earlier versions used the lowest bit, for processes that have ended since.
         requiresPrimary = try reader.takeFlags(3) & 2 != 0
         result = try reader.readBlob(limit: ConsensusLimits.resultBytes)

@@ -46,8 +46,8 @@ import Testing
     func indirectProbe() throws {
         var context = Context.fixture(me: 2)
         var monitor = PeerMonitor(now: context.now)
-        let request = Inbound(.probeRequest(Probing.probe(of: 1, nonce: 77, context)), from: 3)
-        monitor.receive(request, hasQuorum: nil, &context)
+        let request = Inbound(.probeRequest(Message.Probe(nonce: 77, target: 1)), from: 3)
+        monitor.receive(request, &context)
         guard case .probe(let probe)? = context.takeMessages().first?.message else {
             throw Unexpected()
         }
@@ -58,7 +58,7 @@ import Testing
         }
         #expect(answer.nonce == 77)
 
-        monitor.receive(request, hasQuorum: nil, &context)
+        monitor.receive(request, &context)
         context.pass(60)
         monitor.tick(&context)
         #expect(context.takeSent() == ["probe>1", "probeFailure>3"])

@@ -122,11 +122,7 @@ struct MembershipManager: Sendable {
             guard let due = challenge.nextProbe, now >= due else { return }
             challenge.probeCount += 1
             let nonce: UInt64 = context.random.next()
-            let probe: Message.Probe = Probing.probe(
-                of: challenge.member.tag,
-                nonce: nonce,
-                context
-            )
+            let probe: Message.Probe = Message.Probe(nonce: nonce, target: challenge.member.tag)
             context.send(.probe(probe), to: challenge.member)
         }
         challenges.removeAll { now - $0.since > context.timeout(.challengeLifetime) }

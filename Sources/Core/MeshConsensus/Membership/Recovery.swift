@@ -49,7 +49,6 @@ struct Recovery: Sendable {
             !context.log.replica.isBuried($0.tag)
         }
         let tags: [UInt64] = reachable.map(\.tag)
-
         guard isIdle, !prefersQuorum || Quorum.isPossible(with: tags, context) else {
             return nil
         }

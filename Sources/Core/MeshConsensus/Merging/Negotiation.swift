@@ -153,7 +153,7 @@ struct Negotiation: Sendable {
             return context.send(.branch(branch), to: peer)
         }
         resendAt = context.now + Timeout.branchKeepAlive
-        context.send(.probe(Probing.probe(of: peer.tag, nonce: nonce, context)), to: peer)
+        context.send(.probe(Message.Probe(nonce: nonce, target: peer.tag)), to: peer)
     }
 
     /// Whether the summary travels on the reliable lane.

@@ -85,16 +85,12 @@ struct PeerMonitor: Sendable {
     }
 
     /// Answers a probe on the path that it took, or probes another member as asked.
-    ///
-    /// `hasQuorum` is `nil` unless this process leads.
-    mutating func receive(_ inbound: Inbound, hasQuorum: Bool?, _ context: inout Context) {
+    mutating func receive(_ inbound: Inbound, _ context: inout Context) {
         switch inbound.message {
         case .probe(let probe) where probe.target == context.me.tag,
             .probeRequest(let probe) where probe.target == context.me.tag:
-            var answer: Message.Probe = Probing.probe(of: probe.target, nonce: probe.nonce, context)
-            answer.hasQuorum = hasQuorum ?? answer.hasQuorum
-            if inbound.isRelayed { return context.send(.probeAnswer(answer), to: inbound.sender) }
-            context.sendDirectly(.probeAnswer(answer), to: inbound.sender)
+            if inbound.isRelayed { return context.send(.probeAnswer(probe), to: inbound.sender) }
+            context.sendDirectly(.probeAnswer(probe), to: inbound.sender)
         case .probeRequest(let request) where indirect.count < Limits.members:
             guard let target = context.view?.member(tag: request.target)?.process else { return }
             let nonce: UInt64 = context.random.next()
@@ -102,7 +98,7 @@ struct PeerMonitor: Sendable {
             indirect.append(
                 .init(requester: inbound.sender, request: request, nonce: nonce, expiry: expiry)
             )
-            let probe: Message.Probe = Probing.probe(of: target.tag, nonce: nonce, context)
+            let probe: Message.Probe = Message.Probe(nonce: nonce, target: target.tag)
             context.sendDirectly(.probe(probe), to: target)
         default: break
         }

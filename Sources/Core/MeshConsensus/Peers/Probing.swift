@@ -4,14 +4,11 @@ import MeshWire
 enum Probing {
     private static let helperCount: Int = 3
 
-    /// Returns a probe, or the answer to one, that tells what this process knows of its leader.
-    static func probe(of target: UInt64, nonce: UInt64, _ context: Context) -> Message.Probe {
-        Message.Probe(nonce: nonce, target: target, hasQuorum: context.peers.leaderHasQuorum)
-    }
-
     /// Returns a probe whose nonce is the time, so that its answer measures the round trip.
     static func timedProbe(of process: ProcessID, _ context: Context) -> Message {
-        .probe(probe(of: process.tag, nonce: UInt64(bitPattern: context.now.nanoseconds), context))
+        .probe(
+            Message.Probe(nonce: UInt64(bitPattern: context.now.nanoseconds), target: process.tag)
+        )
     }
 
     /// Asks other members to probe a peer that is not heard directly.
@@ -20,7 +17,7 @@ enum Probing {
             context.now - link.path.heardAt > context.detection.probing(link)
         else { return }
         let nonce: UInt64 = context.random.next()
-        delegate(probe(of: process.tag, nonce: nonce, context), &context)
+        delegate(Message.Probe(nonce: nonce, target: process.tag), &context)
     }
 
     /// Probes the leader at once if its host has reported a closed port; the report alone proves nothing.
@@ -84,7 +81,7 @@ enum Probing {
         }
         guard case let due?? = next else { return }
         let nonce: UInt64 = context.random.next()
-        let probe: Message.Probe = probe(of: process.tag, nonce: nonce, context)
+        let probe: Message.Probe = Message.Probe(nonce: nonce, target: process.tag)
         context.sendDirectly(.probe(probe), to: process)
         if due == .directAndHelpers { delegate(probe, &context) }
     }

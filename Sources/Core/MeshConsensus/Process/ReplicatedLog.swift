@@ -50,7 +50,10 @@ struct ReplicatedLog: Sendable {
         retention: RetentionLimits = .standard,
         now: Instant
     ) {
-        (self.owner, self.genesisPolicy, pristine, viewSince) = (owner, genesisPolicy, machine, now)
+        self.owner = owner
+        self.genesisPolicy = genesisPolicy
+        pristine = machine
+        viewSince = now
         self.digest = digest
         self.retention = retention
         verifier = CommandVerifier(verify: verify, digest: digest)
@@ -143,9 +146,9 @@ struct ReplicatedLog: Sendable {
 
     /// Starts an empty log.
     mutating func start(genesis: Digest, policy: PartitionPolicy, isResumed: Bool = false) {
-        (self.genesis, genesisPolicy, self.isResumed) = (
-            genesis, policy, isResumed || self.isResumed
-        )
+        self.genesis = genesis
+        genesisPolicy = policy
+        self.isResumed = isResumed || self.isResumed
         roomTag = genesis.words.0.byteSwapped & 0xffff_ffff_ffff
         (chain, commit, view) = (Log(base: .zero, hash: genesis), 0, nil)
         replica = Replica(machine: pristine, genesis: genesis)

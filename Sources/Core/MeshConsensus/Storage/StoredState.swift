@@ -102,7 +102,9 @@ extension StorageHeader {
         let version: UInt8 = try reader.read()
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         isStale = version == 2
-        (incarnation, genesisPolicy, genesis) = try (reader.take(), reader.take(), reader.take())
+        incarnation = try reader.take()
+        genesisPolicy = try reader.take()
+        genesis = try reader.take()
         (promised, commit) = try (reader.take(), reader.take())
         (headHash, snapshots) = try (reader.take(), reader.take())
         let branch: [UInt8] = try reader.readBlob(limit: body.count)
