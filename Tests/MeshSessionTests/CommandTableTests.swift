@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshSession
 import MeshWire
 import Testing
