@@ -246,13 +246,15 @@ struct EverydayFilesTests {
 
     @Test("offers that wait to be restored stay in their room")
     func otherRoom() throws {
-        // Alone, Ada has no majority, so she cannot restore anything.
+        // The list exists while Ada looks for the others; a crash in that time would leave it behind.
         let room = try Household(["ada", "bob", "cy"])
         try room[0].shell("echo x | tee secret >note; huddle send secret --no-wait")
         try room.kill()
         try room[0].shell(
             """
-            huddle up --detach --loopback; huddle down; [ -e state/huddle/offers ]
+            huddle up --detach --loopback &
+            until cp -p state/huddle/offers waiting 2>/dev/null; do sleep 0.01; done
+            wait; huddle down; mv waiting state/huddle/offers
             rm -r state/huddle/rooms; huddle up --detach --loopback --room other
             huddle send note --no-wait; huddle down; huddle up --detach --loopback
             """
