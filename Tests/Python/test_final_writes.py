@@ -75,6 +75,15 @@ def test_a_refusal_names_the_ways_out_and_has_no_effect(mesh, tmp_path):
     assert texts(bob) == {"old": "1"} and not bob.values_of("game").all()
 
 
+def test_a_client_that_reconnects_gets_the_refusal_and_not_a_timeout(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    bob.values.all()
+    cut_off(mesh, bob)
+    with huddle.connect(bob.path, reconnect=True, timeout=8) as service:
+        error = pytest.raises(huddle.HuddleError, service.values.set, "seat", "bob", if_absent=True).value
+    assert (error.code, error.may_take_effect) == ("suspended", False) and "ada" in str(error)
+
+
 def test_a_write_that_was_sent_before_the_cut_says_that_it_may_take_effect(mesh):
     ada, _, cy = mesh.start("ada", "bob", "cy")
     with closing(RawClient(cy)) as client:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 import threading
 import weakref
 from collections import deque
@@ -76,6 +77,7 @@ class Link:
                        is_repeatable: bool) -> Result:
         while not self.is_closed:
             connection = self._connection
+            start = time.monotonic()
             try:
                 if connection:
                     return await work(connection)
@@ -90,7 +92,8 @@ class Link:
                 if connection and connection is self._connection and connection.has_ended():
                     self._connection = None
                     await self._retire(connection)
-                elif not await pause(self._driver, deadline):
+                # An attempt that the deadline cuts short would turn a certain refusal into an unknown outcome.
+                elif not await pause(self._driver, deadline - 1.5 * (time.monotonic() - start)):
                     raise
         self.close()
         raise closed_by_program()
