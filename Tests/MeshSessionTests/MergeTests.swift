@@ -294,6 +294,22 @@ import Testing
         #expect(other.conflicts.conflicts.map(\.subject) == [.ending])
     }
 
+    @Test("a standing session that fell empty on one side lives on without a conflict")
+    func standingSession() throws {
+        var split = Split {
+            $0.apply(
+                .startSession(.init(activity: Activity(identifier: "huddle.chat"))),
+                session: Bench.other
+            )
+            $0.apply(.join(nonce: 0), session: Bench.other, by: Bench.a)
+        }
+        split.winner.apply(.leave, session: Bench.other, by: Bench.a)
+        split.loser.apply(.join(nonce: 0), session: Bench.other, by: Bench.c)
+        let room = try split.merge().room
+        #expect(room.session(Bench.other)?.participants.map(\.process) == [Bench.c])
+        #expect(room.conflicts.conflicts.isEmpty)
+    }
+
     @Test(
         "the winner's writes are listed if the session's last participant left on the losing side"
     )

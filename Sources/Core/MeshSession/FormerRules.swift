@@ -91,9 +91,7 @@ extension RoomState {
     /// Gives every member a place in a standing session that Huddle 1.0 started with 33.
     private mutating func widenStandingSession(at index: Int) {
         let session: RoomSession = sessions[index]
-        guard session.options == SessionOptions(), session.slot.isEmpty,
-            session.activity.identifier.utf8.starts(with: "huddle.".utf8)
-        else { return }
+        guard session.options == SessionOptions(), session.isStanding else { return }
         sessions[index].options.capacity = UInt8(Limits.members)
         events.append(.optionsChanged(session.id, sessions[index].options))
     }

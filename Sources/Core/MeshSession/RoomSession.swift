@@ -75,6 +75,12 @@ package struct RoomSession: Hashable, Sendable {
         journal.first { $0.entry.id == id }
     }
 
+    /// Whether it has a well-known name, as the sessions for chat and files do.
+    var isStanding: Bool { slot.isEmpty && activity.identifier.utf8.starts(with: "huddle.".utf8) }
+
+    /// Whether it has lasting values or a log.
+    var hasData: Bool { values.count > values.totals.ephemeralCount || !log.isUnused }
+
     /// Whether anybody ever joined.
     package var wasJoined: Bool { nextNumber > 1 }
 

@@ -196,6 +196,8 @@ struct RoomMerge: MergePlanner {
 
     /// One branch ended the session, the other went on with it: it lives, and that is said.
     private mutating func surfaceEnding(of session: RoomSession, isKept: Bool) {
+        // A standing session ends whenever it is empty and starts again on demand, so nobody decided anything.
+        guard !session.isStanding || session.hasData else { return }
         patch.conflicts.append(
             Conflict(
                 session: session.id,
