@@ -64,6 +64,15 @@ struct PolicyTests {
         #expect(try room[1].shell("huddle values get topic") == "milk\n")
     }
 
+    @Test("a change to majority names the members that cannot know of it")
+    func absentMember() throws {
+        let room = try Household(["ada", "bob"])
+        try room[0].shell("huddle policy available; huddle fault set --partition bob")
+        try room[0].eventually(
+            "huddle policy majority 2>&1 | grep 'earlier policy until they return: bob'"
+        )
+    }
+
     @Test("bad input is refused, and changes nothing")
     func badInput() throws {
         let room = try Household(["ada"])

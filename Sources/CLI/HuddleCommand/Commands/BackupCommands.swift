@@ -34,7 +34,9 @@ enum BackupCommands {
         let summary: JSON = ["exported": .count(count)]
         Terminal.print(
             invocation.wantsJSON
-                ? summary.description : "exported \(counted(count)) to \(path.printable)"
+                ? summary.description
+                : "exported \(counted(count)) to \(path.printable)"
+                    + (isLocal ? ", from this node's copy, which may be behind" : "")
         )
         return ExitCode.success
     }

@@ -22,6 +22,19 @@ enum PolicyCommand {
             answer.policy.printable
                 + (answer.survivorMilliseconds.map { " --survivor \($0)ms" } ?? "")
         }
+        if word == "majority" { try warnOfAbsentMembers(invocation) }
         return ExitCode.success
+    }
+
+    /// A member that is cut off cannot know of the change, and may still take any write as mergeable.
+    @MainActor
+    private static func warnOfAbsentMembers(_ invocation: Invocation) throws(Failure) {
+        let status: Status = try invocation.ask(.status).decode()
+        let absent: [String] = (status.room?.members ?? []).filter { !$0.isPresent }.map(\.name)
+        guard !absent.isEmpty else { return }
+        Terminal.log(
+            "huddle: out of reach, and keeping the earlier policy until they return: "
+                + absent.joined(separator: ", ").printable
+        )
     }
 }

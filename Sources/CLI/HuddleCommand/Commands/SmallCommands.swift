@@ -91,6 +91,8 @@ enum AdoptCommand {
                 ? "this partition is already the primary; nothing to do"
                 : "this partition is now the primary: this node "
                     + (others.isEmpty ? "alone" : "and \(others)")
+                    + "\nif the missing members return, what both sides wrote may conflict; "
+                    + "see 'huddle values conflicts' then"
         }
     }
 }

@@ -74,8 +74,10 @@ struct LockWaiter {
                 )
             }
             if status.room?.isPrimary != true {
+                let missing: String =
+                    status.room?.waitsFor?.text.map { ", which needs \($0.printable)" } ?? ""
                 notify(
-                    "waiting for the room's primary side; if its members are gone for good, run 'huddle adopt'"
+                    "waiting for the room's primary side\(missing); if its members are gone for good, run 'huddle adopt'"
                 )
             } else if isatty(2) == 1 {
                 notify("waiting for the lock '\(invocation.operands[0].printable)'")

@@ -18,10 +18,15 @@ package enum RoomName {
             )
         }
         guard let left, left.contains(name) else { return }
+        let isKept: Bool = await node.keptRooms.contains { $0.name == name }
+        let remedy: String =
+            isKept
+            ? "run 'huddle recover' for the values that this node has kept"
+            : "delete its line in \(left.path)"
         throw ControlFailure(
             "noRoom",
             "this node has left the room '\(name)', which goes on without it",
-            hint: "\(advice); if that room no longer exists, delete its line in \(left.path)",
+            hint: "\(advice); if that room no longer exists, \(remedy)",
             exit: 2
         )
     }
