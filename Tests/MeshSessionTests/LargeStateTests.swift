@@ -235,10 +235,15 @@ struct LargeStateTests {
             results[0].steps > 10 && results[0].pages > 5 && results[1].steps == 1
                 && results[1].pages == 0
         )
-        #expect(
-            results[0].room.sessions == results[1].room.sessions
-                && results[0].room.sessions.count == 2
-        )
+        // A table that travels as pages counts as a possible deletion, even if it has none.
+        let sessions = results.map { result in
+            result.room.sessions.map { session in
+                var session = session
+                session.writes = WriteHistory()
+                return session
+            }
+        }
+        #expect(sessions[0] == sessions[1] && sessions[0].count == 2)
         #expect(results[0].room.conflicts == results[1].room.conflicts)
     }
 
