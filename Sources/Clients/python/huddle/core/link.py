@@ -92,7 +92,7 @@ class Link:
                 if connection and connection is self._connection and connection.has_ended():
                     self._connection = None
                     await self._retire(connection)
-                # An attempt that the deadline cuts short would turn a certain refusal into an unknown outcome.
+                # An attempt that the deadline cuts short would turn a refusal into an unknown outcome.
                 elif not await pause(self._driver, deadline - 1.5 * (time.monotonic() - start)):
                     raise
         self.close()
