@@ -67,8 +67,10 @@ extension EngineRun {
             world.note("join failed \(why)", node: life.node)
             answer(request, event)
             returning.endJoin(life)
-            // A person would try again, and so does the run.
-            if world.time > Self.start, records[life.node] != nil { retries.insert(life.node) }
+            // A person would try again, unless they have ended the attempt themselves.
+            if world.time > Self.start, records[life.node] != nil, !departing.contains(life) {
+                retries.insert(life.node)
+            }
         case .view(let view):
             if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
             if view.isPrimary { try checkVotes(of: life) }

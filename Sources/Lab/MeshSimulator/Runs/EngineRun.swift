@@ -36,7 +36,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
     /// The nodes that left the room of their own will and have not come back.
     var leavers: Set<Int> = []
     /// The processes that were asked to leave and are not out yet.
-    private var departing: Set<Life> = []
+    private(set) var departing: Set<Life> = []
     private var departedAt: Instant = .zero
     /// The nodes whose session join is on its way.
     var joining: [Int: UInt64] = [:]
