@@ -149,6 +149,9 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         return try core.submit(command)
     }
 
+    /// Ends the wait of the commands that require the primary side.
+    mutating func refuseFinalCommands(now: Instant) { at(now) { $0.refuseFinalCommands() } }
+
     /// Asks when the state is fresh enough to be read; the answer is `.readReady`.
     package mutating func read(_ level: ReadLevel, after: Position? = nil, now: Instant) -> Ticket {
         at(now) { $0.read(level, after: after ?? .zero) }

@@ -134,6 +134,8 @@ struct Coordinator: Sendable {
         return ticket
     }
 
+    mutating func refuseFinalCommands() { pipeline.refuseFinalCommands(&context) }
+
     private mutating func sendUnsigned() {
         if pipeline.hasUnsigned { drive { $0.tickRequests(&$1) } }
     }

@@ -27,7 +27,7 @@ package struct PolicyTracker: Sendable {
 
     /// Takes the process's standing, and the policy in the room's state if that has one.
     package mutating func update(
-        _ consensus: borrowing Consensus<some StateMachine>,
+        _ consensus: inout Consensus<some StateMachine>,
         stored: PartitionPolicy?,
         now: Instant
     ) {
@@ -37,6 +37,11 @@ package struct PolicyTracker: Sendable {
         } else if cutOffSince == nil, consensus.isCutOff {
             cutOffSince = now
         }
-        hasTimedOut = survivorTime.map { $0 <= now } ?? false
+        let hadTimedOut: Bool = exchange(
+            &hasTimedOut,
+            with: survivorTime.map { $0 <= now } ?? false
+        )
+        // The caller's next writes are mergeable, and one that still waited would undo them after the merge.
+        if hasTimedOut, !hadTimedOut { consensus.refuseFinalCommands(now: now) }
     }
 }

@@ -96,6 +96,10 @@ struct CommandPipeline: Sendable {
         requests.refuseUnconfirmedReads(&context)
     }
 
+    mutating func refuseFinalCommands(_ context: inout Context) {
+        requests.refuseFinalCommands(dueBy: .distantFuture, &context)
+    }
+
     mutating func failRequests(with error: SubmitError, _ context: inout Context) {
         requests.failAll(with: error, &context)
     }

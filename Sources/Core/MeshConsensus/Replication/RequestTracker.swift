@@ -349,12 +349,17 @@ struct RequestTracker: Sendable {
     mutating func refuseOverdue(_ context: inout Context) {
         let now: Instant = context.now
         guard !isIdle, refusalDeadline(context) <= now else { return }
+        refuseFinalCommands(dueBy: now, &context)
+        refuseReads(&context) { $0.level == .final && $0.refuseAt <= now }
+    }
+
+    /// Refuses the final commands whose wait ends by `time`.
+    mutating func refuseFinalCommands(dueBy time: Instant, _ context: inout Context) {
         let shortage: SubmitError = Quorum.shortage(context)
-        for write in writes where write.command.requiresPrimary && write.refuseAt <= now {
+        for write in writes where write.command.requiresPrimary && write.refuseAt <= time {
             let error: SubmitError = write.wasSent ? .inDoubt : shortage
             complete(write.command.sequence, with: .failure(error), &context)
         }
-        refuseReads(&context) { $0.level == .final && $0.refuseAt <= now }
     }
 
     private mutating func refuseReads(_ context: inout Context, where isRefused: (Read) -> Bool) {

@@ -132,7 +132,8 @@ final class RoomRuntime {
     /// Follows the policy and the view, and returns whether that has changed what callers can expect.
     func updateStanding(now: Instant) -> Bool {
         let before: PolicyTracker = standing
-        standing.update(consensus, stored: consensus.machine.policy, now: now)
+        let stored: PartitionPolicy? = consensus.machine.policy
+        standing.update(&consensus, stored: stored, now: now)
         return standing.chosen != before.chosen || standing.awaitsPrimary != before.awaitsPrimary
     }
 

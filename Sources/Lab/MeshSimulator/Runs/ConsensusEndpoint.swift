@@ -90,7 +90,7 @@ struct ConsensusEndpoint: ~Copyable {
     private static func nodeID(_ node: UInt16) -> NodeID { NodeID(words: (0, 0, 0, UInt64(node))) }
 
     mutating func handle(_ command: ConsensusProcess.Command, now: Instant) {
-        standing.update(consensus, stored: nil, now: now)
+        standing.update(&consensus, stored: nil, now: now)
         let isFinal: Bool = standing.writesAreFinal
         switch command {
         case .create: consensus.create(now: now)
@@ -308,7 +308,7 @@ struct ConsensusEndpoint: ~Copyable {
             )
         }
         guard !output.messages.isEmpty || !output.events.isEmpty else { return }
-        if !output.events.isEmpty { standing.update(consensus, stored: nil, now: now) }
+        if !output.events.isEmpty { standing.update(&consensus, stored: nil, now: now) }
         for message in output.messages {
             if let epoch = Acknowledgments.epoch(of: message.bytes), epoch < consensus.promised {
                 misacknowledged = epoch
