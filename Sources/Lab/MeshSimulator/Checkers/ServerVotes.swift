@@ -10,7 +10,7 @@ struct ServerVotes {
     private var resigning: Set<ProcessID> = []
     /// The newest committed primary view that had servers, and their votes.
     private var newest: (epoch: Epoch, votes: [UInt64])?
-    /// Whether a server may have lost its vote for a reason: a new role, a departure or a removal.
+    /// Whether a server may have lost its vote for a reason: a new role or disk, a departure or a removal.
     private var mayShrink: Bool = false
 
     mutating func noteServer(_ process: ProcessID) { servers.insert(process) }
@@ -29,6 +29,11 @@ struct ServerVotes {
         if view.hasServers, view.voters != present.map(\.voter) {
             throw Violation(Self.invariant, "the voters of \(view.epoch) are not its servers")
         }
+        // A clone that joins in a server's absence is that node with another disk.
+        let isReplaced: Bool? = newest?.votes.contains { vote in
+            view.members.contains { $0.process.nodeID.owns(vote) && $0.process.voter != vote }
+        }
+        if isReplaced == true { allowShrinking() }
         if let newest, !mayShrink, !view.hasServers || !newest.votes.allSatisfy(votes.contains) {
             throw Violation(Self.invariant, "\(view.epoch) drops a server of \(newest.epoch)")
         }
