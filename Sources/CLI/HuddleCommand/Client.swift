@@ -81,7 +81,10 @@ extension Invocation {
     /// Sends one request, prints the response and returns the exit code.
     func run<Body: Decodable>(_ request: Request, _ text: (Body) -> String) throws(Failure) -> Int32
     {
-        try show(ask(request), text)
+        let reply: ControlReply = try ask(request)
+        // Nothing is left to clean up, and a full pipe may block the output for ever.
+        Signals.release()
+        try show(reply, text)
         return ExitCode.success
     }
 }

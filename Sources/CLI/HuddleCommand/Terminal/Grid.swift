@@ -3,6 +3,9 @@ import HuddleText
 
 /// Lines of cells in aligned columns.
 struct Grid {
+    /// A wider cell shifts the rest of its own line, and does not widen the others.
+    private static let widestColumn: Int = 80
+
     private var lines: [[String]] = []
 
     /// A grid whose first line is `heading`.
@@ -21,14 +24,16 @@ struct Grid {
     var text: String {
         let columns = lines.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
-            lines.map { column < $0.count ? width(of: $0[column]) : 0 }.max() ?? 0
+            lines.map { column < $0.count ? width(of: $0[column]) : 0 }.filter {
+                $0 <= Self.widestColumn
+            }.max() ?? 0
         }
         let rendered = lines.enumerated().map { index, cells in
             var line = ""
             for (column, cell) in cells.enumerated() {
                 line += cell
                 guard column < cells.count - 1 else { break }
-                line += String(repeating: " ", count: widths[column] - width(of: cell) + 2)
+                line += String(repeating: " ", count: max(widths[column] - width(of: cell), 0) + 2)
             }
             return hasHeading && index == 0 ? Style.dim(line) : line
         }
