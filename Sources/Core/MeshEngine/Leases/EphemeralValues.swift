@@ -35,6 +35,8 @@ struct EphemeralValues: Sendable {
     private var writes: [(request: RequestID, slot: Slot, entry: Entry?)] = []
     /// The keys for which the room's state may differ from ``entries``.
     private var unsettled: Set<Slot> = []
+    /// More such keys, the next one last; a review takes only a few, so that all of them take linear time.
+    private var backlog: [Slot] = []
     private var hasWritten: Bool = false
 
     mutating func willWrite(_ write: EphemeralWrite, request: RequestID) {
@@ -55,11 +57,10 @@ struct EphemeralValues: Sendable {
         for index in writes.indices where writes[index].entry?.owner == owner {
             writes[index].entry = nil
         }
-        // order: the slots go into a set
-        for (slot, entry) in entries where entry.owner == owner {
-            entries[slot] = nil
-            unsettled.insert(slot)
-        }
+        // order: the slots are sorted
+        let ended: [Slot] = entries.filter { $0.value.owner == owner }.map(\.key)
+        for slot in ended { entries[slot] = nil }
+        backlog += ended.sorted(by: >)
     }
 
     mutating func note(_ change: RoomEvent) {
@@ -78,8 +79,10 @@ struct EphemeralValues: Sendable {
             }
             unsettled.formUnion(new.ephemeralEntries.map { Slot(session, $0.key) })
         case .participantJoined(let session, _), .participantReturned(let session, _):
-            // order: the slots go into a set
-            unsettled.formUnion(entries.keys.filter { $0.session == session })
+            // order: the slots are sorted
+            backlog = Set(backlog).union(entries.keys.filter { $0.session == session }).sorted(
+                by: >
+            )
         case .sessionEnded(let session, let reason) where reason != .unobserved:
             // order: each element is judged by itself
             entries = entries.filter { $0.key.session != session }
@@ -87,9 +90,17 @@ struct EphemeralValues: Sendable {
         }
     }
 
-    /// Returns the commands that make the room's state agree with the owners.
-    mutating func review(_ room: RoomState, of process: ProcessID) -> [Correction] {
+    /// Returns the commands that make the room's state agree with the owners, with up to `more` for the backlog.
+    mutating func review(_ room: RoomState, of process: ProcessID, more: Int) -> [Correction] {
         var corrections: [Correction] = []
+        var remaining: Int = more
+        while remaining > 0, let slot = backlog.popLast() {
+            guard
+                writes.contains(where: { $0.slot == slot })
+                    || command(for: slot, in: room, of: process) != nil
+            else { continue }
+            if unsettled.insert(slot).inserted { remaining -= 1 }
+        }
         for slot in unsettled.sorted() where !writes.contains(where: { $0.slot == slot }) {
             if let command = command(for: slot, in: room, of: process) {
                 corrections.append(Correction(command, in: slot.session))

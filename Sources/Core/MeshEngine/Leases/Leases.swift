@@ -55,7 +55,8 @@ struct Leases: Sendable {
         let expired: [Correction] = expiry.review(room, now: now)
         let wanted: [Correction] =
             (status.isLeader ? expired : []) + review.corrections
-            + values.review(room, of: status.process) + others
+            + values.review(room, of: status.process, more: status.maySubmit ? Self.batchLimit : 0)
+            + others
         review.corrections = select(from: wanted, maySubmit: status.maySubmit, now: now)
         return review
     }
